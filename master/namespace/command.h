@@ -211,7 +211,7 @@ struct BeginRestore {
 };
 // Chunks on a server that differ from their records. The newest version that a server has in full becomes the chunk's
 // version, and each server that has it becomes a replica. If that version is newer than the record's, the chunk is
-// recovered afterwards (rules 7 and 8). kConflict after FinishRestore.
+// recovered afterwards (rules 7 and 8). After FinishRestore: see takes_late_replica(); kConflict without level 12.
 struct AdoptReplicas {
   struct Item {
     ChunkId chunk;

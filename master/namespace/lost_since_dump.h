@@ -1,4 +1,5 @@
-// The exception to "Versions" 7 (docs/internals/protocol.md).
+// Chunks that no chunkserver had at a recovery of the metadata. They are the exception to "Versions" 7
+// (docs/internals/protocol.md).
 #pragma once
 
 #include <algorithm>
@@ -9,13 +10,27 @@
 
 namespace cairn {
 
+inline bool has_any_copy(const ChunkRecord& chunk) {
+  return std::ranges::any_of(chunk.replicas, [](const ReplicaRecord& replica) {
+    return replica.state == ReplicaState::kCurrent || replica.state == ReplicaState::kBad;
+  });
+}
+
+// Whether a complete replica with this version becomes the chunk, although the recovery has finished. It never replaces
+// data that mounts can read, or have written since: their versions are above the floor.
+inline bool takes_late_replica(const ClusterRecord& cluster, const ChunkRecord& chunk, uint64_t version) {
+  if (cluster.restore && !cluster.restore->finished) return false;
+  if (chunk.refs == 0 || has_any_copy(chunk) || chunk.redundancy().is_readable()) return false;
+  if (chunk.state == ChunkState::kOpen && chunk.session.value > cluster.version_floor) return false;
+  if (version > chunk.version) return version < cluster.version_floor;
+  // After the acceptance, MoveReplicas and ReuseGarbage take such a replica.
+  return version == chunk.version && cluster.restore && !chunk.is_coded() && !chunk.pending;
+}
+
 // Whether this open chunk is from an imported dump, and no chunkserver has it. It was usually deleted after the dump,
 // so no session waits for it. Other chunks without a copy may return with a disk, and extend their file.
 inline bool is_lost_since_dump(const Machine& machine, const ChunkRecord& chunk) {
-  const auto exists = [](const ReplicaRecord& replica) {
-    return replica.state == ReplicaState::kCurrent || replica.state == ReplicaState::kBad;
-  };
-  if (std::ranges::any_of(chunk.replicas, exists) || chunk.is_coded()) return false;
+  if (has_any_copy(chunk) || chunk.is_coded()) return false;
   const ClusterRecord cluster = machine.cluster();
   if (cluster.restore && !cluster.restore->finished) return false;  // another server may still report it
   return chunk.session.value < cluster.version_floor;               // later sessions have higher ids

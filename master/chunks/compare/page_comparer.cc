@@ -9,6 +9,7 @@
 #include "master/chunks/compare/replica_verdict.h"
 #include "master/chunks/compare/sequences.h"
 #include "master/chunks/servers/held_page.h"
+#include "master/namespace/lost_since_dump.h"
 
 namespace cairn {
 
@@ -46,6 +47,12 @@ AdoptReplicas::Item adopted_item(const ReplicaStatus& status) {
           .complete = static_cast<uint8_t>(status.complete),
           .verified = static_cast<uint8_t>(status.verified),
           .length = status.length};
+}
+
+bool is_late_replica(const Machine& machine, const ReplicaStatus& status, const ChunkRecord& chunk) {
+  if (is_part(status.chunk) || !status.complete || has_any_copy(chunk)) return false;
+  if (status.version == chunk.version && status.sequence < chunk.sequence) return false;
+  return takes_late_replica(machine.cluster(), chunk, status.version);
 }
 }  // namespace
 
@@ -97,6 +104,10 @@ void PageComparer::Differences::adopt(const ReplicaStatus& status) {
 bool PageComparer::Differences::take_unexpected(const Machine& machine, const ReplicaStatus& status) {
   const Result<ChunkRecord> whole = machine.chunk_uncached(whole_of(status.chunk));
   if (!whole || whole->refs == 0) return false;
+  if (is_late_replica(machine, status, *whole)) {
+    adopted.push_back(adopted_item(status));
+    return true;
+  }
   if (restore) return (is_part(status.chunk) || whole->is_coded()) && adopt_first_part(*whole, status);
   // Writing and coding change a chunk without a new id, so only the version shows that the records are outdated.
   if (!is_newer_than_record(machine, status, *whole)) return false;

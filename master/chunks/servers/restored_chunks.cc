@@ -82,10 +82,19 @@ Task<void> RestoredChunks::run() {
 
 Task<Result<void>> RestoredChunks::adopt(ServerId server, uint64_t incarnation,
                                          std::vector<AdoptReplicas::Item> items) {
+  if (!room_.restoring() && !room_.core.machine().counters().needs_level_12) {
+    // Masters of 0.5.0 would refuse them. The replicas stay, and the next comparison or audit offers them again.
+    if (!room_.core.all_have(Ability::kKeptSettings)) co_return Result<void>();
+    const Result<ReplyBody> upgraded = co_await room_.core.propose(KeepRemovedSettings{});
+    if (!upgraded) co_return upgraded.error();
+  }
   for (std::vector<AdoptReplicas::Item>& batch : in_batches(items)) {
-    AdoptReplicas command{.server = server, .incarnation = incarnation, .chunks = std::move(batch)};
+    AdoptReplicas command{.server = server, .incarnation = incarnation, .chunks = batch};
     Result<ReplyBody> adopted = co_await room_.core.propose(std::move(command));
     if (!adopted) co_return adopted.error().in("adopting replicas");
+    if (room_.restoring()) continue;
+    for (const AdoptReplicas::Item& item : batch)
+      room_.look_again(item.chunk);
   }
   log_debug("master.adopted", "server={} chunks={}", server, items.size());
   co_return Result<void>();

@@ -8,6 +8,7 @@
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/cold/part_records.h"
+#include "master/namespace/lost_since_dump.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
@@ -48,6 +49,38 @@ void adopt_equal(ChunkRecord& chunk, const AdoptReplicas::Item& item, ReplicaRec
   } else if (named->state != ReplicaState::kCurrent && named->state != ReplicaState::kBad) {
     *named = replica;
   }
+}
+
+// A single replica need not be made equal to others, so the chunk is sealed immediately. Repair copies it.
+void adopt_late(Transaction& tx, const ChunkRecord& before, const AdoptReplicas::Item& item, ReplicaRecord replica) {
+  ChunkRecord after = before;
+  adopt_newer(after, item, replica, SessionId{});
+  become_replicated(after);
+  after.state = ChunkState::kSealed;
+  if (item.version == before.version) after.sequence = before.sequence;
+  if (before.state == ChunkState::kOpen || before.length != item.length) {
+    // It was written after the dump. The command does not tell how much of it is holes.
+    ChunkRecord written = before;
+    written.state = ChunkState::kOpen;
+    after.allocated_bytes = static_cast<uint32_t>(whole_blocks(item.length));
+    recover_ref(tx, item.chunk, written, after.length, after.allocated_bytes);
+  }
+  write_chunk(tx, item.chunk, &before, after);
+  remove_garbage(tx, replica.server, item.chunk);
+}
+
+Reply adopt_late_replicas(Transaction& tx, const AdoptReplicas& adopt) {
+  const std::optional<ClusterRecord> cluster = tx.cluster();
+  const std::optional<ServerRecord> server = tx.server(adopt.server);
+  if (!cluster || !server) return Error(ErrorCode::kNotFound, "server " + to_string(adopt.server));
+  for (const AdoptReplicas::Item& item : adopt.chunks) {
+    const std::optional<ChunkRecord> chunk = tx.chunk(item.chunk);
+    if (!chunk || item.complete == 0 || !takes_late_replica(*cluster, *chunk, item.version)) continue;
+    const std::optional<GarbageRecord> garbage = tx.garbage(adopt.server, item.chunk);
+    if (garbage && garbage->version >= item.version) continue;  // an order to delete it may be under way
+    adopt_late(tx, *chunk, item, replica_of(adopt, item, *server));
+  }
+  return ReplyBody{EmptyReply{}};
 }
 
 // True if a session could still create this inode without asking when the dump was made.
@@ -133,6 +166,7 @@ Reply apply_command(Transaction& tx, const BeginRestore& begin) {
 
 Reply apply_command(Transaction& tx, const AdoptReplicas& adopt) {
   Result<ClusterRecord> cluster = restoring_cluster(tx);
+  if (!cluster && tx.counters().needs_level_12) return adopt_late_replicas(tx, adopt);
   if (!cluster) return cluster.error();
   std::optional<ServerRecord> server = tx.server(adopt.server);
   if (!server) return Error(ErrorCode::kNotFound, "server " + to_string(adopt.server));

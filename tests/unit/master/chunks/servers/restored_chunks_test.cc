@@ -100,6 +100,32 @@ TEST_F(RestoredChunksTest, AnEarlierBackupThatIsGoneIsNotLostData) {
   EXPECT_EQ(after.lost.at(0).inode, file.inode);
 }
 
+TEST_F(RestoredChunksTest, DisksThatReturnLateBringTheirChunksToAnyServer) {
+  std::vector<SimServers::File> files;
+  for (const char* name : {"written", "moved", "written and moved"})
+    files.push_back(servers_.write(name, true, 1));
+  take_export();
+  for (uint64_t id = 1; id <= 3; ++id)
+    servers_[id].chunks.clear();
+  restore();
+  SimClient client(servers_.master, "after it");
+  servers_.run_for(20s);
+  const auto bring = [&](const SimServers::File& file, uint64_t version, bool is_moved) {
+    testing::SimServer& server = servers_[is_moved ? file.servers.front() % 3 + 1 : file.servers.front()];
+    server.kill();
+    server.hold(file.chunk, version, kMiB);
+    server.start(servers_.master);
+    servers_.run_for(10s);
+    EXPECT_EQ(servers_.record(file.chunk).version, version) << file.name;
+    EXPECT_TRUE(servers_.record(file.chunk).redundancy().is_readable()) << file.name;
+    EXPECT_TRUE(server.chunks.contains(file.chunk)) << file.name;
+  };
+  bring(files[0], 3, false);
+  bring(files[1], 1, true);
+  ASSERT_TRUE(client.ask(AcceptRestoreRequest{}));
+  bring(files[2], 3, true);
+}
+
 // The dump has an open chunk of 1 MiB, whose writer has synced 2 MiB. All its disks are missing at the import.
 class LostSinceDump : public RestoredChunksTest {
  protected:

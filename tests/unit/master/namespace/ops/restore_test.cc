@@ -136,6 +136,23 @@ TEST_F(RestoreTest, NewVersionsAreAboveAllThatMayHaveBeenGivenOut) {
   EXPECT_GT(std::get<RaiseBegun>(*begun).version, kFirst);
 }
 
+TEST_F(RestoreTest, ALateReplicaReplacesOnlyALostChunk) {
+  const ChunkId id = only_chunk(file_with_chunks("f", 1));
+  ASSERT_TRUE(begin() && leader.command(FinishRestore{}));
+  EXPECT_ERROR(adopt(1, held(id, 4)), ErrorCode::kConflict);  // as in 0.5.0
+  ASSERT_TRUE(leader.command(KeepRemovedSettings{}));
+  ASSERT_TRUE(adopt(1, held(id, 4)));
+  EXPECT_EQ(chunk(id).version, 1u) << "mounts may have read it";
+  for (const uint64_t server : servers_of(id))
+    ASSERT_TRUE(leader.command(MarkReplicas{ServerId{server}, ReplicaState::kMissing, {{id, 1}}}));
+  ASSERT_TRUE(adopt(1, held(id, kFirst + 1)));
+  EXPECT_EQ(chunk(id).version, 1u) << "the earlier masters have not made this version";
+  ASSERT_TRUE(adopt(1, held(id, 4)));
+  EXPECT_EQ(chunk(id).version, 4u);
+  EXPECT_EQ(chunk(id).state, ChunkState::kSealed);
+  EXPECT_EQ(servers_of(id), (std::vector<uint64_t>{1}));
+}
+
 TEST_F(RestoreTest, FoundChunksBecomePartOfTheirFile) {
   const InodeId file = file_with_chunks("f", 1);
   const ChunkId newer{machine().counters().next_chunk + 5};
