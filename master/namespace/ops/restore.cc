@@ -101,13 +101,15 @@ Result<InodeRecord> make_found_file(Transaction& tx, const AttachFound& found) {
 }
 
 // Removes the chunk at that place of the file, unless it is newer than `found`.
-Result<void> clear_place(Transaction& tx, InodeRecord& inode, uint64_t index, ChunkId found) {
+Result<void> clear_place(Transaction& tx, InodeRecord& inode, uint64_t index, ChunkId found, bool was_granted) {
   const InodeId id = inode.attributes.inode;
   std::optional<ChunkRef> ref = tx.ref(id, index);
   if (!ref) return {};
-  // A place gets another chunk only after a truncate has removed the previous one, so the chunk with the higher id is
-  // newer.
-  if (alive(inode, index, *ref) && ref->chunk > found)
+  // Mounts get their chunks in advance, so ids give only a rough order. A chunk that was still unused in the dump is
+  // newer than all chunks of the dump's files. Only found chunks have version 0.
+  std::optional<ChunkRecord> chunk = tx.chunk(ref->chunk);
+  const bool is_newer = found > ref->chunk || (was_granted && chunk && chunk->version != 0);
+  if (alive(inode, index, *ref) && !is_newer)
     return Error(ErrorCode::kStale, "the file has a newer chunk at this position");
   // A dead ref that a large truncate has left is counted until it is removed, too.
   --inode.chunk_count;
@@ -115,7 +117,6 @@ Result<void> clear_place(Transaction& tx, InodeRecord& inode, uint64_t index, Ch
   tx.counters().allocated_bytes -= ref->allocated_bytes;
   keep_ref(tx, id, index, *ref);
   tx.erase(keys::ref(id, index));
-  std::optional<ChunkRecord> chunk = tx.chunk(ref->chunk);
   if (!chunk) return {};
   if (chunk->refs == 1) {
     forget_chunk(tx, ref->chunk, *chunk);
@@ -229,7 +230,8 @@ Reply apply_command(Transaction& tx, const AttachFound& found) {
   Attributes& a = inode->attributes;
   if (a.type != FileType::kRegular)
     return Error(ErrorCode::kInvalid, "inode " + to_string(found.inode) + " is not a file");
-  if (Result<void> cleared = clear_place(tx, *inode, found.index, found.chunk); !cleared) return cleared.error();
+  if (Result<void> cleared = clear_place(tx, *inode, found.index, found.chunk, known.has_value()); !cleared)
+    return cleared.error();
   if (known) forget_chunk(tx, found.chunk, *known);  // it was only granted when the dump was made
   // The version is 0, below all existing ones, so the reports of the servers replace it.
   ChunkRecord chunk{.state = ChunkState::kOpen,

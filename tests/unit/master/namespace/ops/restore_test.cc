@@ -180,6 +180,14 @@ TEST_F(RestoreTest, AnOlderChunkNeverTakesThePlaceOfANewerOne) {
   EXPECT_EQ(machine().counters().garbage, 0u);
 }
 
+TEST_F(RestoreTest, AChunkThatWasStillUnusedIsNewerDespiteItsId) {
+  const ChunkGrant early = grant();
+  const InodeId file = file_with_chunks("f", 1);
+  ASSERT_TRUE(begin());
+  ASSERT_TRUE(attach(AttachFound{.inode = file, .index = 0, .chunk = early.chunk, .length = 10}));
+  EXPECT_EQ(only_chunk(file), early.chunk);
+}
+
 TEST_F(RestoreTest, AFoundChunkTakesThePlaceOfWhatALargeTruncateHasLeft) {
   const InodeId file = file_with_chunks("f", 3);
   ASSERT_TRUE(resize(file, 5000 * kChunkSizeBytes));
