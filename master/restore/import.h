@@ -28,9 +28,10 @@ struct ImportOptions {
   RestoreSource source = RestoreSource::kExport;
   OpenKv open_kv = nullptr;  // null: LevelDB
   // Called after BeginRestore, before the state is used. Applies further commands with `apply`. `dumped`: the counters
-  // in the dump.
+  // in the dump. `is_repeated`: the dump is from an earlier recovery, which was not accepted.
   using Apply = std::function<Result<Reply>(Command command)>;
-  std::function<Result<void>(const Machine& machine, const CounterRecord& dumped, const Apply& apply)> more;
+  std::function<Result<void>(const Machine& machine, const CounterRecord& dumped, bool is_repeated, const Apply& apply)>
+      more;
 };
 
 struct ImportResult {

@@ -192,20 +192,22 @@ std::vector<FoundChunk> files_chunks(const std::vector<Server>& servers) {
   return out;
 }
 
-Result<void> attach(const Machine& machine, const CounterRecord& dumped, const ImportOptions::Apply& apply,
-                    const std::vector<FoundChunk>& found, RescueResult& result) {
+Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is_repeated,
+                    const ImportOptions::Apply& apply, const std::vector<FoundChunk>& found, RescueResult& result) {
   std::set<InodeId> lost_and_found;
   for (const FoundChunk& chunk : found) {
     Result<ChunkRecord> known = machine.chunk(chunk.chunk, ReadMode::kMayBlock);
     if (known && known->refs > 0) continue;
     const bool named = machine.inode(chunk.inode, ReadMode::kMayBlock).has_value();
+    // The earlier recovery has moved the counters past the files that it missed, so these only seem to be removed.
+    const bool may_be_missed = is_repeated && (!named || lost_and_found.contains(chunk.inode));
     Result<Reply> reply = apply(AttachFound{.inode = chunk.inode,
                                             .index = chunk.index,
                                             .chunk = chunk.chunk,
                                             .length = chunk.length,
                                             .allocated_bytes = chunk.allocated_bytes,
-                                            .next_inode = dumped.next_inode,
-                                            .next_chunk = dumped.next_chunk});
+                                            .next_inode = may_be_missed ? 0 : dumped.next_inode,
+                                            .next_chunk = may_be_missed ? 0 : dumped.next_chunk});
     if (!reply) return reply.error();
     if (!*reply) {
       ++result.removed_before;
@@ -335,8 +337,9 @@ Task<Result<RescueResult>> Rescue::all() {
     if (step) step = co_await find_dump();
     if (!step) co_return step.error();
     import.source = RestoreSource::kRescue;
-    import.more = [this](const Machine& machine, const CounterRecord& dumped, const ImportOptions::Apply& apply) {
-      return attach(machine, dumped, apply, files_chunks(servers_), result_);
+    import.more = [this](const Machine& machine, const CounterRecord& dumped, bool is_repeated,
+                         const ImportOptions::Apply& apply) {
+      return attach(machine, dumped, is_repeated, apply, files_chunks(servers_), result_);
     };
   }
   Result<ImportResult> imported = co_await pool_->run([&disk, &import] { return import_dump(disk, import); });

@@ -304,6 +304,29 @@ def a_large_cluster_is_rescued_from_a_dump_and_the_log(cluster):
     assert uncached_snapshot(cluster, "tree") == before
 
 
+def a_rescue_finds_what_an_import_has_missed(cluster):
+    cluster.configure({"master": {"rescue": {"interval": '"1s"'}}})
+    cluster.up()
+    mnt = cluster.mount()
+    dump = os.path.join(cluster.folder, "dump")
+    metadata("dump", dump, "--master", cluster.masters())
+    with open(f"{mnt}/later", "wb") as f:
+        f.write(b"later")
+    cluster.umount(mnt)
+    cluster.kill("master")
+    shutil.rmtree(os.path.join(cluster.dir, "master"))
+    import_into(cluster, dump)
+    count = dumps_kept(cluster)
+    cluster.up()
+    wait_for("a backup of the imported state", lambda: dumps_kept(cluster) > count)
+    cluster.kill("master")
+    shutil.rmtree(os.path.join(cluster.dir, "master"))
+    found = json.loads(rescue(cluster, "--json").stdout)
+    assert [chunk["length"] for chunk in found["lost_and_found"]] == [5], found
+    cluster.up()
+    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster))
+
+
 def a_chunkserver_is_lost_with_the_masters(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -337,5 +360,5 @@ def a_chunkserver_is_lost_with_the_masters(cluster):
 
 if __name__ == "__main__":
     main([all_masters_lost_last_export_at_hand, a_chunkserver_is_lost_with_the_masters, mounts_live_through_several_recoveries_from_one_export,
-          a_damaged_export_is_refused_and_nothing_is_made, every_master_and_every_export_lost,
+          a_damaged_export_is_refused_and_nothing_is_made, every_master_and_every_export_lost, a_rescue_finds_what_an_import_has_missed,
           a_large_cluster_is_rescued_from_a_dump_and_the_log], only_by_name=[mounts_live_through_five_recoveries])

@@ -90,7 +90,9 @@ bool was_promised(const Transaction& tx, InodeId id) {
 
 Result<InodeRecord> make_found_file(Transaction& tx, const AttachFound& found) {
   const InodeId id = found.inode;
-  if (id.value < found.next_inode && !was_promised(tx, id))
+  const bool has_remains =
+      tx.has_prefix(keys::prefix(keys::Kind::kRef, id.value)) || tx.has_prefix(keys::versions(keys::inode(id)));
+  if (has_remains || (id.value < found.next_inode && !was_promised(tx, id)))
     return Error(ErrorCode::kStale, "inode " + to_string(id) + " was removed");
   if (id.value >= tx.counters().next_inode) return Error(ErrorCode::kInvalid, "inode " + to_string(id));
   Result<InodeRecord> folder = lost_and_found(tx);
