@@ -13,6 +13,16 @@ constexpr Duration kLookAgain = std::chrono::milliseconds(50);
 constexpr Duration kStepAsideInterval = std::chrono::seconds(30);
 // For so long, callers are asked to retry with the next leader. After that they get kNoSpace.
 constexpr Duration kStepAsideLimit = std::chrono::seconds(5);
+constexpr uint64_t kSuccessorSilentMs = 3000;
+
+// Voters follow each other in the order of their ids. The core's own choice could alternate between two full masters.
+MasterId successor_of(MasterId self, std::vector<GroupMember> members, size_t attempt) {
+  std::erase_if(members, [self](const GroupMember& member) {
+    return member.master == self || member.role != GroupRole::kVoter || member.silent_ms > kSuccessorSilentMs;
+  });
+  std::ranges::sort(members, {}, [self](const GroupMember& member) { return member.master.value - self.value; });
+  return members.empty() ? MasterId() : members[attempt % members.size()].master;
+}
 }  // namespace
 
 Result<void> GroupChanges::check_leading() const {
@@ -148,12 +158,13 @@ void GroupChanges::step_aside(uint64_t free_bytes, std::function<bool()> disk_is
 Task<void> GroupChanges::try_to_step_aside(std::function<bool()> disk_is_low) {
   stepping_aside_ = true;
   const TimePoint end = clock_.now() + kStepAsideLimit;
-  Result<void> handed = co_await transfer_leadership(MasterId(), end);
+  size_t attempt = 0;
+  Result<void> handed = co_await transfer_leadership(successor_of(steps_.self(), others_.members(), attempt), end);
   // The core gives up after an election timeout, so try again.
   while (!handed && steps_.leading() && disk_is_low() && clock_.now() < end) {
     Result<void> slept = co_await tasks_.sleep_for(kLookAgain);
     if (!slept) break;
-    handed = co_await transfer_leadership(MasterId(), end);
+    handed = co_await transfer_leadership(successor_of(steps_.self(), others_.members(), ++attempt), end);
   }
   stepping_aside_ = false;
   if (!handed) log_warning("master.still_leading", "error={}", quoted(handed.error().message()));

@@ -179,6 +179,19 @@ TEST(GroupLeader, WithAFullDiskHandsOverAndRefusesNobodyForWantOfRoom) {
   EXPECT_TRUE(group.wait([&] { return group.leads(1) || group.leads(2); }, 2s));
 }
 
+TEST(GroupLeader, DoesNotAlternateBetweenTwoFullMasters) {
+  for (const size_t second : {1U, 4U}) {
+    TestGroup group(11);
+    ASSERT_TRUE(group.make(5));
+    for (const size_t full : {second, size_t{0}}) {
+      MemoryDisk& disk = group.node(full).memory_disk();
+      const DiskSpace space = *disk.space("/");
+      disk.set_capacity(space.total_bytes - space.free_bytes + 100 * kKiB);
+    }
+    EXPECT_TRUE(group.wait([&] { return group.leader() && !group.leads(0) && !group.leads(second); }, 10s));
+  }
+}
+
 // The remaining master with the longest log must be elected, but does not know the current term. It learns the term
 // when its pre-vote is refused (design.md 3.5, M5).
 TEST(GroupLeader, LongestLogWithAnOldTermLearnsTheTerm) {
