@@ -148,20 +148,20 @@ Task<Result<void>> GroupChanges::transfer_leadership(MasterId to, TimePoint dead
   co_return Result<void>();
 }
 
-void GroupChanges::step_aside(uint64_t free_bytes, std::function<bool()> disk_is_low) {
+void GroupChanges::step_aside(uint64_t free_bytes, std::function<bool()> is_unfit) {
   if (!steps_.leading() || steps_.is_sole_voter() || clock_.now() < next_step_aside_) return;
   next_step_aside_ = clock_.now() + kStepAsideInterval;
   log_warning("master.stepping_aside", "free_bytes={}", free_bytes);
-  tasks_.spawn(try_to_step_aside(std::move(disk_is_low)));
+  tasks_.spawn(try_to_step_aside(std::move(is_unfit)));
 }
 
-Task<void> GroupChanges::try_to_step_aside(std::function<bool()> disk_is_low) {
+Task<void> GroupChanges::try_to_step_aside(std::function<bool()> is_unfit) {
   stepping_aside_ = true;
   const TimePoint end = clock_.now() + kStepAsideLimit;
   size_t attempt = 0;
   Result<void> handed = co_await transfer_leadership(successor_of(steps_.self(), others_.members(), attempt), end);
   // The core gives up after an election timeout, so try again.
-  while (!handed && steps_.leading() && disk_is_low() && clock_.now() < end) {
+  while (!handed && steps_.leading() && is_unfit() && clock_.now() < end) {
     Result<void> slept = co_await tasks_.sleep_for(kLookAgain);
     if (!slept) break;
     handed = co_await transfer_leadership(successor_of(steps_.self(), others_.members(), ++attempt), end);

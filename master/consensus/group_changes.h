@@ -30,9 +30,9 @@ class GroupChanges {
   Task<Result<void>> remove_member(MasterId master, TimePoint deadline);
   Task<Result<void>> transfer_leadership(MasterId to, TimePoint deadline);
 
-  // Transfers leadership because this master's disk is nearly full, if there are other voters. Tries again for a while
-  // if necessary, as long as `disk_is_low`.
-  void step_aside(uint64_t free_bytes, std::function<bool()> disk_is_low);
+  // Transfers leadership because this master's disk is nearly full or hangs, if there are other voters. Tries again for
+  // a while if necessary, as long as `is_unfit`.
+  void step_aside(uint64_t free_bytes, std::function<bool()> is_unfit);
   // True meanwhile: callers should retry with the next leader.
   bool is_stepping_aside() const { return stepping_aside_; }
 
@@ -44,7 +44,7 @@ class GroupChanges {
   Result<void> check_leading() const;
   Task<Result<void>> wait_a_moment(TimePoint deadline);
   Task<Result<void>> change_to(std::vector<GroupMember> members, TimePoint deadline);
-  Task<void> try_to_step_aside(std::function<bool()> disk_is_low);
+  Task<void> try_to_step_aside(std::function<bool()> is_unfit);
 
   Clock& clock_;
   RaftSteps& steps_;

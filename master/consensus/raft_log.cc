@@ -241,6 +241,14 @@ Task<void> RaftLog::tick() {
     if (!leading_) continue;
     // Nothing can be read before this leadership's first entry is logged. Try again if there was no space for it.
     bool wanted = first_own_ == 0;
+    // The followers get their heartbeats, so they would never elect another leader.
+    const auto hangs = [this] {
+      return entries_.applied() < steps_.committed() && stalls_.hangs(world_.clock().now());
+    };
+    if (hangs()) {
+      group_.step_aside(space_.disk().free_bytes, hangs);
+      continue;
+    }
     // Every entry contains the time, so a tick is only needed if there was none.
     bool quiet = world_.clock().now() - last_submit_ >= options_.tick_interval && entries_.in_flight() == 0;
     if (quiet && options_.ticks_wanted && options_.ticks_wanted()) wanted = true;

@@ -30,9 +30,8 @@ class StallWatch {
 
   // True after a start until the first expected entry is applied, and whenever entries wait and none was applied for
   // kLimit.
-  bool is_stalled(TimePoint now) const {
-    return !first_ || applied_ < *first_ || (applied_ < expected_ && now - since_ >= kLimit);
-  }
+  bool is_stalled(TimePoint now) const { return !first_ || applied_ < *first_ || hangs(now); }
+  bool hangs(TimePoint now) const { return applied_ < expected_ && now - since_ >= kLimit; }
 
  private:
   LogIndex applied_;

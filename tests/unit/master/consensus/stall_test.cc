@@ -37,5 +37,15 @@ TEST(Stall, AFollowerWhoseDiskHangsReportsIt) {
   EXPECT_TRUE(group.wait([&] { return !group.log(1)->status().stalled; }));
 }
 
+TEST(Stall, ALeaderWhoseDiskHangsStepsAside) {
+  TestGroup group(3);
+  ASSERT_TRUE(group.make(3));
+  group.simulator.run_for(1s);
+  group.node(0).memory_disk().set_speed({.sync = 20s});
+  group.log(0)->add_tick();
+  ASSERT_TRUE(group.wait([&] { return group.leads(1) || group.leads(2); }, 8s));
+  EXPECT_TRUE(group.propose(group.leads(1) ? 1 : 2, "a change"));
+}
+
 }  // namespace
 }  // namespace cairn
