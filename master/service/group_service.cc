@@ -32,6 +32,14 @@ MasterRole role_of(GroupRole role) {
   return MasterRole::kSpare;
 }
 
+// The command checks more, but it cannot see another removal that runs at the same time.
+bool is_needed_for_majority(MasterId leaving, std::vector<GroupMember> members) {
+  const auto answers = [](const GroupMember& member) { return member.silent_ms <= kVoterSilentMs; };
+  std::erase_if(members, [](const GroupMember& member) { return member.role != GroupRole::kVoter; });
+  std::erase_if(members, [leaving](const GroupMember& member) { return member.master == leaving; });
+  return !members.empty() && 2 * std::ranges::count_if(members, answers) <= std::ssize(members);
+}
+
 Task<Result<RpcMessage>> waiting_status(std::string address, std::string program) {
   MasterStatusReply reply{.address = std::move(address), .program = std::move(program), .joining = true};
   co_return RpcMessage{.message = encode(reply), .payload = {}};
@@ -226,6 +234,10 @@ Task<Result<RpcMessage>> GroupService::join_group(RpcRequest request) {
 
 Task<Result<EmptyReply>> GroupService::remove_master(RemoveMasterRequest request, RpcRequest rpc) {
   if (!core_.leading()) co_return core_.not_leader();
+  if (is_needed_for_majority(request.master, core_.log().members())) {
+    co_return Error(ErrorCode::kBusy, "the majority needs master " + to_string(request.master) +
+                                          ": first repair or remove the masters that do not answer");
+  }
   Result<void> removed = co_await core_.log().remove_member(request.master, bounded(rpc.deadline));
   if (!removed) co_return removed.error();
   co_return EmptyReply{};

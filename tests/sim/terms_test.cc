@@ -122,5 +122,19 @@ TEST(Terms, NamesAreCreatedDuringTheReportToANewLeader) {
   EXPECT_EQ(failed, 0u);
 }
 
+TEST(Terms, NoRemovalLeavesTheLeaderWithoutAMajority) {
+  SimCluster cluster(2, {.masters = 3, .mounts = 0});
+  ASSERT_TRUE(cluster.start());
+  ASSERT_TRUE(move_leadership(cluster, 0));
+  cluster.master(1).pause();
+  cluster.simulator().run_for(4s);
+  cluster.administrator().spawn(cluster.remove_master(2));
+  cluster.simulator().run_for(3s);
+  EXPECT_EQ(cluster.leading_master(), 0U);
+  cluster.master(1).resume();
+  cluster.simulator().run_for(5s);
+  EXPECT_EQ(cluster.master_server(0)->log().members().size(), 2U);
+}
+
 }  // namespace
 }  // namespace cairn
