@@ -51,6 +51,13 @@ Task<Result<void>> check_others(RealWorld& world, const SurvivingMaster& master)
     RpcClient client(world, *address, options);
     auto answer = co_await typed_call(client, MasterStatusRequest{}, {.deadline = world.clock().now() + kAnswerLimit});
     co_await client.stop();
+    const bool is_successor =
+        answer && answer->reply.master != member.master && answer->reply.cluster == master.identity().cluster;
+    if (is_successor && answer->reply.leader)
+      co_return Error(
+          ErrorCode::kConflict,
+          "the cluster has a leader, as the newer master at " + short_address(member.address) +
+              " reports, and a recovery would give up its changes. If you want that, stop all masters first");
     if (!answer || answer->reply.master != member.master) continue;
     if (answer->reply.leader)
       co_return Error(ErrorCode::kConflict, "the group has a leader, as the master at " +

@@ -315,6 +315,9 @@ def one_of_three_masters_is_left(cluster):
         refused(cluster, "add", old[0], words=[old[0], "another group"])
         for name in lost:
             cluster.kill(name)
+        done = run([CAIRN, "master", "recover", "--directory", os.path.join(cluster.dir, lost[0]), "--yes"], check=False)
+        assert done.returncode == 1 and "has a leader" in done.stdout, done.stdout
+        for name in lost:
             shutil.rmtree(os.path.join(cluster.dir, name))
         # An empty one must not create a new cluster, either.
         run([CAIRN, "local", "up", "--dir", cluster.dir])
