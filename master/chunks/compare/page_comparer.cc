@@ -10,6 +10,7 @@
 #include "master/chunks/compare/sequences.h"
 #include "master/chunks/servers/held_page.h"
 #include "master/namespace/lost_since_dump.h"
+#include "master/namespace/trees/history.h"
 
 namespace cairn {
 
@@ -54,6 +55,17 @@ bool is_late_replica(const Machine& machine, const ReplicaStatus& status, const 
   if (status.version == chunk.version && status.sequence < chunk.sequence) return false;
   return takes_late_replica(machine.cluster(), chunk, status.version);
 }
+
+// Writers change a chunk in place once its last snapshot is deleted. A recovery can bring that snapshot back.
+bool has_changed_in_snapshot(const Machine& machine, const ReplicaStatus& status, const ChunkRecord& chunk) {
+  if (is_part(status.chunk) || chunk.shared || chunk.state != ChunkState::kSealed) return false;
+  if (status.version <= chunk.version || status.sequence == chunk.sequence) return false;
+  const auto is_shown = [&](const RecordReader& records) -> Result<bool> {
+    return is_read_only(records, status.chunk, chunk);
+  };
+  return status.version < machine.cluster().version_floor &&
+         machine.read(ReadMode::kMayBlock, is_shown).value_or(false);
+}
 }  // namespace
 
 // Differences between a page and the records.
@@ -86,6 +98,7 @@ struct PageComparer::Differences {
   std::vector<AdoptReplicas::Item> adopted;
   std::vector<AdoptParts::Item> adopted_parts;
   std::vector<ReplicaStatus> unknown;
+  std::vector<InodeId> changed_in_snapshots;
   uint64_t stale = 0;
 };
 
@@ -104,6 +117,7 @@ void PageComparer::Differences::adopt(const ReplicaStatus& status) {
 bool PageComparer::Differences::take_unexpected(const Machine& machine, const ReplicaStatus& status) {
   const Result<ChunkRecord> whole = machine.chunk_uncached(whole_of(status.chunk));
   if (!whole || whole->refs == 0) return false;
+  if (restore && has_changed_in_snapshot(machine, status, *whole)) changed_in_snapshots.push_back(whole->owner);
   if (is_late_replica(machine, status, *whole)) {
     adopted.push_back(adopted_item(status));
     return true;
@@ -307,6 +321,8 @@ Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
     co_return Error(ErrorCode::kConflict, "chunk " + to_string(found->newer) + " is newer than its record");
   }
   if (found->newer) co_return refused_.refuse(server, found->newer);
+  for (const InodeId file : found->changed_in_snapshots)
+    restored_.note_changed_snapshot(file);
   Result<std::vector<MarkReplicas::Item>> missing = co_await lacking(server, std::move(found->doubtful));
   if (!missing) co_return missing.error();
   Result<void> done = co_await follow_moves(pass, found);

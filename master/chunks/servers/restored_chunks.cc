@@ -18,6 +18,7 @@ constexpr Duration kCheckPeriod = std::chrono::milliseconds(200);
 constexpr Duration kFinishWait = std::chrono::seconds(5);
 constexpr uint32_t kUnknownPageMax = 8192;
 constexpr size_t kUnknownKeptMax = 1'000'000;  // per server; further ones are only counted
+constexpr size_t kChangedLoggedMax = 1000;
 constexpr uint32_t kLostShownMax = 1024;
 
 std::string when(int64_t wall_ns) {
@@ -123,6 +124,11 @@ void RestoredChunks::note_unknown(ServerId server, Unknown found) {
   totals_.reset();
 }
 
+void RestoredChunks::note_changed_snapshot(InodeId file) {
+  if (changed_in_snapshots_.size() < kChangedLoggedMax && changed_in_snapshots_.insert(file).second)
+    log_warning("master.snapshot_changed", "inode={}", file);
+}
+
 RestoredChunks::UnknownTotals RestoredChunks::unknown_totals() const {
   if (totals_) return *totals_;
   UnknownTotals sum;
@@ -157,6 +163,10 @@ void RestoredChunks::add_warnings(std::vector<Warning>& warnings) const {
     UnknownTotals sum = unknown_totals();
     text += "; " + std::to_string(sum.chunks) + " chunks (" + std::to_string(sum.bytes) +
             " bytes) on the chunkservers belong to no file, and are kept";
+  }
+  if (!changed_in_snapshots_.empty()) {
+    text += "; deleted snapshots have returned, and may show later data, as in inode " +
+            to_string(*changed_in_snapshots_.begin());
   }
   warnings.push_back(
       make_warning(restore->finished ? WarningCode::kMetadataRestored : WarningCode::kRestoreWaiting, std::move(text)));

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,8 @@ class RestoredChunks {
     void add(std::vector<ReplicaStatus>& found, uint64_t stale_too);
   };
   void note_unknown(ServerId server, Unknown found);
+  // Snapshots of this file may show data that was written after them.
+  void note_changed_snapshot(InodeId file);
 
   void add_warnings(std::vector<Warning>& warnings) const;
   Task<Result<RestoreStatusReply>> status(RestoreStatusRequest request);
@@ -51,6 +54,7 @@ class RestoredChunks {
 
   ChunkRoom& room_;
   std::map<ServerId, Unknown> unknown_;  // from the latest reports, until the recovery is accepted
+  std::set<InodeId> changed_in_snapshots_;  // at most kChangedLoggedMax
   mutable std::optional<UnknownTotals> totals_;
   TaskGroup tasks_;
 };

@@ -126,6 +126,22 @@ TEST_F(RestoredChunksTest, DisksThatReturnLateBringTheirChunksToAnyServer) {
   bring(files[2], 3, true);
 }
 
+TEST_F(RestoredChunksTest, TheStatusWarnsOfSnapshotsWithLaterData) {
+  const SimServers::File file = servers_.write("f");
+  SimClient admin(servers_.master, "command", "");
+  servers_.master.node().spawn(
+      propose(&servers_.master.server()->log(), encode_command(EndSession{servers_.client.session()})));
+  servers_.run_for(5s);
+  ASSERT_TRUE(admin.mutate(SnapshotOp{.directory = kRootInode, .name = "s", .user = {.admin = true}}));
+  take_export();
+  servers_[1].hold(file.chunk, 2, kMiB, 9);
+  restore();
+  SimClient client(servers_.master, "after it");
+  servers_.run_for(20s);
+  const auto names_it = [](const std::string& text) { return text.contains("may show later data"); };
+  EXPECT_TRUE(std::ranges::any_of(client.ask(StatusRequest{}).value().warnings, names_it));
+}
+
 // The dump has an open chunk of 1 MiB, whose writer has synced 2 MiB. All its disks are missing at the import.
 class LostSinceDump : public RestoredChunksTest {
  protected:
