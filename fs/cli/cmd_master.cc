@@ -50,12 +50,12 @@ Task<int> show_group(RealWorld& world, std::vector<Address> masters, bool json) 
 }
 
 // Configuration files keep working as long as one of their addresses belongs to a master.
-void remind_of_configuration(const SeenGroup& group) {
+void remind_of_configuration(const SeenGroup& group, std::string_view condition = {}) {
   std::string now;
   for (const SeenMaster& master : group.masters)
     if (master.member) now += (now.empty() ? "" : ",") + master.address;
-  print_line("the masters are now {}; update /etc/cairn/mount.conf, chunkserver.masters and /etc/cairn/tls/masters",
-             now);
+  print_line("the masters are now {}; {}update /etc/cairn/mount.conf, chunkserver.masters and /etc/cairn/tls/masters",
+             now, condition);
 }
 
 // ---------------------------------------------------------------- add
@@ -101,10 +101,14 @@ Task<int> remove_from_group(RealWorld& world, std::vector<Address> masters, std:
   if (!id)
     co_return complain("master remove", id.error(), id.failed_with(ErrorCode::kInvalid) ? kExitUsage : kExitFailed);
   Result<void> reply = co_await remove_master(world, std::move(masters), *id);
-  const int status = finish("master remove " + target, reply, json, {{"master", to_string(*id)}},
-                            "removed; stop its process, and do not give its directory to another master");
+  // The process at its address may be its replacement.
+  const bool runs =
+      std::ranges::any_of(group.masters, [&](const SeenMaster& one) { return one.says && one.says->master == *id; });
+  const int status =
+      finish("master remove " + target, reply, json, {{"master", to_string(*id)}},
+             runs ? "removed; stop its process, and do not give its directory to another master" : "removed");
   std::erase_if(group.masters, [&](const SeenMaster& master) { return master.member && master.member->master == *id; });
-  if (reply && !json) remind_of_configuration(group);
+  if (reply && !json) remind_of_configuration(group, "unless a new master gets its address, ");
   co_return status;
 }
 
