@@ -190,7 +190,7 @@ Result<void> check_free_folder(Disk& disk, const std::string& folder) {
   Result<std::vector<std::string>> names = disk.list(folder);
   if (!names) return names.error();
   for (const std::string& name : *names) {
-    if (std::ranges::find(kLeftovers, name) == std::end(kLeftovers))
+    if (name != "lost+found" && std::ranges::find(kLeftovers, name) == std::end(kLeftovers))
       return Error(ErrorCode::kNotEmpty, folder + " is not empty (" + name + ")");
   }
   return {};

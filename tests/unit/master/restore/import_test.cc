@@ -89,6 +89,11 @@ TEST_F(ImportTest, AnExportHoldsNoKeys) {
   EXPECT_EQ(read->header.applied_index, index_);
 }
 
+TEST_F(ImportTest, TheTopOfANewFilesystemCountsAsEmpty) {
+  ASSERT_TRUE(disk_.make_folder("/restored") && disk_.make_folder("/restored/lost+found"));
+  EXPECT_TRUE(import(dump()));
+}
+
 TEST_F(ImportTest, AMasterRecoversWhatWasExported) {
   Result<ImportResult> imported = import(dump());
   ASSERT_TRUE(imported) << imported.error().message();
