@@ -83,11 +83,10 @@ Task<void> RestoredChunks::run() {
 
 Task<Result<void>> RestoredChunks::adopt(ServerId server, uint64_t incarnation,
                                          std::vector<AdoptReplicas::Item> items) {
-  if (!room_.restoring() && !room_.core.machine().counters().needs_level_12) {
+  if (!room_.restoring()) {
+    const Result<void> upgraded = co_await room_.use_level_12();
     // Masters of 0.5.0 would refuse them. The replicas stay, and the next comparison or audit offers them again.
-    if (!room_.core.all_have(Ability::kKeptSettings)) co_return Result<void>();
-    const Result<ReplyBody> upgraded = co_await room_.core.propose(KeepRemovedSettings{});
-    if (!upgraded) co_return upgraded.error();
+    if (!room_.core.machine().counters().needs_level_12) co_return upgraded;
   }
   for (std::vector<AdoptReplicas::Item>& batch : in_batches(items)) {
     AdoptReplicas command{.server = server, .incarnation = incarnation, .chunks = batch};

@@ -57,7 +57,6 @@ void adopt_late(Transaction& tx, const ChunkRecord& before, const AdoptReplicas:
   adopt_newer(after, item, replica, SessionId{});
   become_replicated(after);
   after.state = ChunkState::kSealed;
-  if (item.version == before.version) after.sequence = before.sequence;
   if (before.state == ChunkState::kOpen || before.length != item.length) {
     // It was written after the dump. The command does not tell how much of it is holes.
     ChunkRecord written = before;
