@@ -127,6 +127,26 @@ TEST(Truncation, BesideAnExtensionLeavesTheNextAppendAtTheEnd) {
   }
 }
 
+TEST(Truncation, ThatTimedOutIsNotOvertakenByAnAppend) {
+  SimClusterOptions options{.mounts = 2};
+  options.client.request_timeout = 2s;
+  SimCluster cluster(1, options);
+  ASSERT_TRUE(cluster.start());
+  cluster.simulator().run_for(2s);
+  const OpenFile file = *cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "log"); }).value();
+  const auto append = [&](FS& fs) { return fs.append(file.handle, Buffer::copy_of("line")); };
+  ASSERT_TRUE(cluster.run<Result<uint64_t>>(0, append).value());
+  cluster.simulator().run_for(1s);
+  cluster.master().pause();
+  const auto truncate = [&](FS& fs) { return fs.set_attributes(file.inode, {.size = 0}); };
+  ASSERT_FALSE(cluster.run<Result<AttributesView>>(0, truncate).value());
+  cluster.master().resume();
+  ASSERT_TRUE(cluster.run<Result<uint64_t>>(0, append).value());
+  const auto read = cluster.run<Result<Payload>>(1, [&](FS& fs) { return read_range(fs, file.inode, 0, 4); });
+  ASSERT_TRUE(read && *read);
+  EXPECT_EQ(flatten(**read).view(), "line");
+}
+
 TEST(Truncation, BesideAWriterOfTheSameMountFailsNothingAndLeavesWholeLines) {
   for (uint64_t seed = 1; seed <= 4; ++seed) {
     SimClusterOptions options{.mounts = 2};

@@ -538,7 +538,7 @@ void FileWriter::discard() {
 bool FileWriter::idle() const {
   // Keep the writer for a while after the last write: it remembers released chunks, which the next writer can continue.
   bool quiet = written_at_ + kForgetAfter < shared_.world.clock().now();
-  bool needed = lease_.held() && (!quiet || !chunks_.empty());
+  bool needed = lease_.held() && (!quiet || !chunks_.empty() || pending_.size_in_doubt());
   return !open() && !needed && !uncommitted() && !committer_.syncing() && !write_back_.planned() && !lease_.in_use() &&
          !chunks_.has_unused();
 }

@@ -92,6 +92,10 @@ Task<Result<void>> OutsideChanges::ask_end(TimePoint until) {
 }
 
 Task<Result<void>> OutsideChanges::ask_size(TimePoint until) {
+  // The change may still be under way, and a question would overtake it. This empty change follows it in the log, or
+  // acknowledges its number, so that the masters refuse it.
+  const Result<MutationReply> fenced = co_await shared_.master.mutate_until(ReturnChunksOp{}, until);
+  if (!fenced) co_return fenced.error();
   GetAttributesRequest request{.inode = inode_.id()};
   auto reply = co_await shared_.master.ask_until(request, until);
   if (!reply) co_return reply.error();
