@@ -16,7 +16,11 @@ ReplicaRound::ReplicaRound(const ServerPool& servers, const ChunkPlace& place, u
     const ReplicaAddress& replica = place.replicas[(place.chunk.value + reader + i) % count];
     (servers.avoid(replica.address) ? avoided : order_).push_back(replica);
   }
-  order_.insert(order_.end(), avoided.begin(), avoided.end());
+  for (const bool silent : {false, true}) {
+    for (const ReplicaAddress& replica : avoided) {
+      if (servers.silent(replica.address) == silent) order_.push_back(replica);
+    }
+  }
 }
 
 const ReplicaAddress* ReplicaRound::next() {

@@ -50,6 +50,14 @@ TEST_F(ReplicaRoundTest, EachReaderBeginsWithAnotherReplica) {
   EXPECT_THAT(asked(other, errors), ElementsAre(2u, 3u, 1u));
 }
 
+TEST_F(ReplicaRoundTest, ASilentServerComesAfterThoseThatWereSlow) {
+  for (const ReplicaAddress& replica : place_.replicas)
+    servers_->note_late_read(replica);
+  servers_->note_failure(place_.replicas[0], TimePoint() - std::chrono::seconds(1));
+  ReplicaRound round(*servers_, place_, 0, false);
+  EXPECT_THAT(asked(round, std::vector(3, ErrorCode::kIo)), ElementsAre(2u, 3u, 1u));
+}
+
 TEST_F(ReplicaRoundTest, AnOldVersionEndsOnlyTheFirstRound) {
   const std::vector<ErrorCode> errors(3, ErrorCode::kOldVersion);
   ReplicaRound first(*servers_, place_, 0, true);
