@@ -193,6 +193,7 @@ std::optional<std::map<std::string, std::string>> xattrs_at(const std::string& p
   std::map<std::string, std::string> found;
   for (const char* name = names.data(); name < names.data() + bytes; name += std::string_view(name).size() + 1) {
     const ssize_t size = ::lgetxattr(path.c_str(), name, value.data(), value.size());
+    if (size < 0 && errno != EACCES && errno != ENODATA) return std::nullopt;
     if (size >= 0) found[name].assign(value.data(), static_cast<size_t>(size));
   }
   return found;
@@ -266,7 +267,8 @@ Result<std::vector<Difference>> compare_trees(const std::string& older, const st
     return changes ? std::optional(written.contains(x.file)) : std::nullopt;
   };
   const auto same_xattrs = [&](const NameVersion& x, const NameVersion& y) {
-    return xattrs_at(older + '/' + x.path) == xattrs_at(newer + '/' + y.path);
+    const auto before = xattrs_at(older + '/' + x.path);
+    return before && before == xattrs_at(newer + '/' + y.path);
   };
   const MovedPaths moved(*a, *b);
   const auto place = [&moved](const NameVersion& x) {
