@@ -435,7 +435,7 @@ Task<Result<void>> Chunks::wait_recovered(InodeId inode, TimePoint deadline) {
 }
 
 TimePoint Chunks::space_lacked_at() const {
-  return parts_->room.need.last_asked();
+  return parts_->new_chunks.lacked_at();
 }
 
 bool Chunks::cannot_recover(InodeId inode) const {

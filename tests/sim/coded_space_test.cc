@@ -124,5 +124,17 @@ TEST_F(CodedSpace, MaintenanceIsNoReasonToDeleteSnapshots) {
     EXPECT_FALSE(warning.contains("the cluster is nearly full")) << warning;
 }
 
+TEST_F(CodedSpace, TheTrashStaysWhileAServerWithSpaceIsDown) {
+  move_to_trash("f");
+  MemoryDisk& disk = cluster().server(0).memory_disk();
+  disk.set_capacity(disk.space("/").value().total_bytes - store(0).space().free_bytes + 5 * kMiB);
+  pass(301s);  // the mount's grants expire
+  cluster().server(1).crash(Crash::kProcess);
+  pass(3100ms);
+  make("new", 100);
+  pass(2s);
+  EXPECT_EQ(machine().counters().trees.trash_entries, 1U);
+}
+
 }  // namespace
 }  // namespace cairn

@@ -14,6 +14,17 @@ constexpr size_t kChunksTogether = 16;
 constexpr Duration kPlaceWait = std::chrono::seconds(3);
 constexpr Duration kPlacePause = std::chrono::milliseconds(200);
 
+// Whether writers have enough servers with space once those return that are down, but not out.
+bool is_room_only_away(const ChunkRoom& room) {
+  const ClusterView view = room.servers.view();
+  size_t up = 0, away = 0;
+  for (const ServerView& server : view.servers()) {
+    const bool unknown = !server.is_alive() && server.total_bytes == 0;  // to a new leader
+    if (server.is_in_layout() && (unknown || has_room(server, {}))) ++(server.is_alive() ? up : away);
+  }
+  return away > 0 && up + away >= room.least_copies(room.core.machine().cluster().default_min_copies);
+}
+
 // `avoid`: servers that do not answer the client. This master may still hear them, so they are used if there are too
 // few others.
 Result<std::vector<ServerId>> choose_for(const std::vector<ServerId>& avoid, ChooseRequest request,
@@ -44,6 +55,7 @@ Task<Result<void>> NewChunks::place(GrantChunksOp& op) {
 bool NewChunks::room_comes() {
   const TimePoint now = room_.now();
   room_.need.asked(now);
+  if (!is_room_only_away(room_)) lacked_at_ = now;
   if (room_.need.in_vain(now)) return false;
   const bool has_trash = room_.core.machine().counters().trees.trash_stored_bytes > 0;  // which is now purged
   return has_trash || room_.servers.expects_space() || balancer_.frees_room() || garbage_.frees_room();

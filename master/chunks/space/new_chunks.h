@@ -20,6 +20,8 @@ class NewChunks {
   Task<Result<void>> place(GrantChunksOp& op);
   // Call this when a writer finds no space. True if some is being freed: the writer should try again after pause().
   bool room_comes();
+  // When a writer last lacked space that the return of a chunkserver would not provide.
+  TimePoint lacked_at() const { return lacked_at_; }
   Task<void> pause();
 
  private:
@@ -29,6 +31,7 @@ class NewChunks {
   ChunkRoom& room_;
   const Balancer& balancer_;
   const Garbage& garbage_;
+  TimePoint lacked_at_ = TimePoint::min();
 };
 
 }  // namespace cairn

@@ -21,7 +21,6 @@ class RoomNeed {
   void freed(TimePoint now) { freed_ = now; }
 
   bool somebody_waits(TimePoint now) const { return now < asked_ + kAsksAgain; }
-  TimePoint last_asked() const { return asked_; }
   TimePoint began() const { return began_; }  // of this wait
   // Waiting is pointless: nothing has been freed for too long.
   bool in_vain(TimePoint now) const { return now >= std::max(began_, freed_) + kPatience; }
