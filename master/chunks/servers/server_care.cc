@@ -42,6 +42,16 @@ std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal, b
   return {};
 }
 
+std::string what_hinders_disks(const SpaceReport& space) {
+  uint64_t used = 0, room = 0;
+  for (const DiskReport& disk : space.disks) {
+    if (disk.state == "draining") used += disk.total_bytes - std::min(disk.total_bytes, disk.free_bytes);
+    if (disk.state == "ok") room += disk.free_bytes;
+  }
+  if (room >= used) return {};
+  return "its other disks may have too little free space: if chunks stay, add a disk, or drain the whole chunkserver";
+}
+
 std::string unknown_survival(const Error& because) {
   return "what the data will survive is not known, because " + because.context;
 }
@@ -73,6 +83,7 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const Survival
     if (!done) co_return done.error().in("chunkserver " + record->address);
     LiveServer* live = room.servers.find(request.server);
     if (drains && live != nullptr) reply.less_safe = note_drained_disk(*live, request, facts);
+    if (drains && live != nullptr) reply.warning = what_hinders_disks(live->space);
     co_return reply;
   }
   Result<void> able = room.core.require(Ability::kServerCare);

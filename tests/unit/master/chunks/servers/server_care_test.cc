@@ -110,5 +110,14 @@ TEST_F(ServerCareTest, OneServerIsEnoughForWritingIfTheRootHasGoal1) {
   EXPECT_FALSE(warns_of(servers, "CANNOT BE WRITTEN"));
 }
 
+TEST_F(ServerCareTest, DrainingADiskWarnsIfTheOthersAreTooFull) {
+  SimServers servers(1);
+  for (const char* folder : {"/a", "/b"})
+    servers[1].space.disks.push_back({.folder = folder, .total_bytes = 3 * kGiB, .free_bytes = kGiB, .state = "ok"});
+  servers.run_for(2s);
+  const CareForServerRequest request{.server = ServerId{1}, .care = ServerCare::kDrain, .folder = "/a"};
+  EXPECT_TRUE(servers.client.ask(request).value().warning.contains("too little free space"));
+}
+
 }  // namespace
 }  // namespace cairn
