@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/proto/disk_state.h"
 #include "master/placement/parts_plan.h"
 #include "master/placement/repair_plan.h"
 
@@ -45,8 +46,9 @@ std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal, b
 std::string what_hinders_disks(const SpaceReport& space) {
   uint64_t used = 0, room = 0;
   for (const DiskReport& disk : space.disks) {
-    if (disk.state == "draining") used += disk.total_bytes - std::min(disk.total_bytes, disk.free_bytes);
-    if (disk.state == "ok") room += disk.free_bytes;
+    if (disk_state(disk) == DiskState::kDraining)
+      used += disk.total_bytes - std::min(disk.total_bytes, disk.free_bytes);
+    if (disk_state(disk) == DiskState::kOk) room += disk.free_bytes;
   }
   if (room >= used) return {};
   return "its other disks may have too little free space: if chunks stay, add a disk, or drain the whole chunkserver";
