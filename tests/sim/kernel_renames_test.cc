@@ -136,5 +136,20 @@ TEST_P(RacingRenames, ARaceDuringARetryGivesNoEstale) {
   }
 }
 
+TEST_F(Kernels, AnUnlinkFailsIfAnEarlierCopyIsLostMeanwhile) {
+  start(settings(), {.names_local = true});
+  cluster_->simulator().run_for(2s);
+  ASSERT_EQ(0, run(0, kernel(0).fsync(open(0, "/original"))));
+  write(0, open(0, "/copy"), 0, "data");
+  ASSERT_EQ(0, run(0, kernel(0).stat("/original")).error);
+  cluster_->mount_node(0).pause();
+  const auto removed = begin(0, kernel(0).unlink("/original"));
+  cluster_->simulator().run_for(15s);
+  cluster_->mount_node(0).resume();
+  cluster_->simulator().run_for(5s);
+  EXPECT_EQ(EIO, *removed);
+  EXPECT_EQ(0, run(1, kernel(1).stat("/original")).error);
+}
+
 }  // namespace
 }  // namespace cairn

@@ -135,6 +135,17 @@ bool needs_size_for_owner(Client& client, const MetaOp& op) {
   return (set->uid && set->uid != file->attributes.uid) || (set->gid && set->gid != file->attributes.gid);
 }
 
+// A removal that began in `session` must not go on if earlier changes were lost with it. They may include the copy that
+// was to replace the file, as with `mv` and `gzip`.
+Task<Result<void>> check_earlier_changes(Client& client, SessionId session) {
+  const TimePoint deadline = client.master.request_deadline();
+  Result<void> waited = co_await client.master.wait_valid(deadline);
+  if (waited) waited = co_await client.journal.wait_told({}, deadline);
+  if (session != client.master.session() && !client.inodes.with_losses().empty())
+    co_return session_ended(ErrorCode::kIo);
+  co_return waited;
+}
+
 // An inode that no longer exists gets attributes without links.
 Task<Result<Attributes>> attributes_now(Client& client, InodeId inode, FileType type, bool opens) {
   if (!inode) co_return Attributes{};
@@ -178,6 +189,7 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
     Result<MutationReply> reply = co_await earlier_reply(client, *earlier, describe(op).opens);
     co_return reply;
   }
+  const SessionId session = client.master.session();
   std::optional<Result<MutationReply>> local = co_await try_locally(client, op, request);
   bool taken = false;
   if (!local) taken = co_await take_files(client, names, inode);
@@ -190,6 +202,8 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
   if (local) co_return std::move(*local);
   Result<void> reported;
   if (client.escrow.any_limits()) reported = co_await report_sizes(client, op, inode);
+  const bool removes = std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RenameOp>(op);
+  if (reported && removes && request != 0) reported = co_await check_earlier_changes(client, session);
   if (!reported) co_return reported.error();
   Changing changing(client, names, inode);
   Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request);
