@@ -105,8 +105,8 @@ Result<void> refuse_copies(const ChosenFolders& chosen) {
   std::map<uint64_t, std::string> seen;
   for (const KnownFolder& one : chosen.known) {
     if (std::ranges::count(chosen.usable, one.folder) == 0 || seen.emplace(one.store_id, one.folder).second) continue;
-    return Error(ErrorCode::kInvalid,
-                 one.folder + " is a copy of " + seen[one.store_id] + ": they have the same store id");
+    return Error(ErrorCode::kInvalid, one.folder + " is a copy of " + seen[one.store_id] +
+                                          ", or another name for it: list only one of them in store.directories");
   }
   return {};
 }
