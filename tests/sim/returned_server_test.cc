@@ -104,6 +104,24 @@ TEST_F(ReturnedServer, ItsDataIsUsedAfterItWasRemovedByForce) {
   }
 }
 
+TEST_F(ReturnedServer, ItsCopyOfADeadWritersChunkIsUsedAfterAllWereRemoved) {
+  start(quickly(6));
+  const OpenFile file = on_mount<OpenFile>([](FS& fs) { return make_open_file(fs, "f"); }).value();
+  files_["f"] = {file.inode, "synced"};
+  ASSERT_TRUE(on_mount<void>([&](FS& fs) { return fs.write(file.handle, 0, Buffer::copy_of("synced")); }));
+  ASSERT_TRUE(on_mount<void>([&](FS& fs) { return fs.fsync(file.handle, false); }));
+  pass(2s);
+  cluster().mount_node(0).crash(Crash::kProcess);
+  const std::vector<size_t> removed = holders(3);
+  remove_by_force(removed);
+  ASSERT_EQ(chunk_of("f").chunk.state, ChunkState::kOpen);
+  revive(removed[0]);
+  seal();
+  cluster().start_mount(0);
+  ASSERT_TRUE(cluster().wait_for_mount(0));
+  expect_intact();
+}
+
 TEST_F(ReturnedServer, ItsCopyIsNotUsedIfItLacksAWriteOfTheSameVersion) {
   start(quickly(6));
   make("f", 100'000);

@@ -37,7 +37,7 @@ Result<GarbageReuse::Page> GarbageReuse::read(const Machine& machine, ServerId s
     if (entry.version < chunk->version || !can_reuse(*chunk, entry.chunk, server)) continue;
     const uint64_t sequence = stored_sequence(*chunk);
     if (sequence != 0 && is_needed(*chunk, entry.chunk, present))
-      page.wanted.push_back({entry.chunk, chunk->version, sequence});
+      page.wanted.push_back({entry.chunk, chunk->version, sequence, chunk->state == ChunkState::kOpen});
   }
   if (entries->size() == kListedAtOnce) page.last = entries->back().chunk;
   return page;
@@ -92,6 +92,9 @@ Task<Result<void>> GarbageReuse::search(ServerId server) {
 }
 
 Task<Result<void>> GarbageReuse::reuse(ServerId server, std::vector<Wanted> wanted) {
+  if (std::ranges::any_of(wanted, &Wanted::open)) (void)co_await room_.use_level_12();
+  if (!room_.core.machine().counters().needs_level_12)
+    std::erase_if(wanted, [](const Wanted& one) { return one.open; });
   StatChunksRequest request;
   for (const Wanted& one : wanted) {
     const Result<bool> held = co_await garbage_.hold(server, one.id, one.version);
@@ -105,7 +108,7 @@ Task<Result<void>> GarbageReuse::reuse(ServerId server, std::vector<Wanted> want
   for (const ReplicaStatus& status : there->chunks) {
     const auto one = std::ranges::find(wanted, status.chunk, &Wanted::id);
     if (one == wanted.end() || !status.complete || status.version != one->version) continue;
-    if (status.synced_sequence == one->sequence && status.sequence <= one->sequence)
+    if (status.synced_sequence >= one->sequence && (one->open || status.sequence <= one->sequence))
       command.chunks.push_back({one->id, one->version, one->sequence});
   }
   const size_t count = command.chunks.size();

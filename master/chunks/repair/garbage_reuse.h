@@ -24,6 +24,7 @@ class GarbageReuse {
   struct Wanted {
     ChunkId id;
     uint64_t version = 0, sequence = 0;
+    bool open = false;  // the copy may then have later writes than `sequence`
   };
   struct Page {
     std::vector<Wanted> wanted;

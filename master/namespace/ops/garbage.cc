@@ -39,6 +39,7 @@ Reply apply_command(Transaction& tx, const ReuseGarbage& reuse) {
   for (const ReuseGarbage::Item& item : reuse.chunks) {
     const std::optional<ChunkRecord> before = tx.chunk(whole_of(item.chunk));
     if (!before || !can_reuse(*before, item.chunk, reuse.server) || !tx.garbage(reuse.server, item.chunk)) continue;
+    if (before->state == ChunkState::kOpen && !tx.counters().needs_level_12) continue;
     if (before->version != item.version || item.sequence == 0 || item.sequence != stored_sequence(*before)) continue;
     ChunkRecord after = *before;
     if (after.is_coded()) {
