@@ -70,7 +70,7 @@ class Machines:
                     f"log.file={self.folder}/{name}.log"]
         self.processes.append(subprocess.Popen(
             self.inside(i, [os.path.join(BIN, "cairn-" + program), *args, *[w for s in settings for w in ("--set", s)]]), env=self.env,
-            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=open(os.path.join(self.folder, name + ".err"), "w")))
+            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=open(os.path.join(self.folder, name + ".err"), "a")))
 
     def cairn(self, i, *args, check=True):
         return run(self.inside(i, [CAIRN, *args]), env=self.env, check=check)

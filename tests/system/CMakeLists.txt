@@ -84,6 +84,7 @@ cairn_system_test(contended_names_long_test contended_names_test.py LABELS long
   ARGS what_is_replaced_1500_times_can_be_opened)
 cairn_system_test(storm_test storm_test.py LABELS ci)
 cairn_system_test(storm_long_test storm_test.py LABELS long ARGS --seconds 600)
+cairn_system_test(endurance_test endurance_test.py LABELS long READS deploy/examples)
 # git, make, rsync, tail and mail on two mounts at the same time; appends, removed open files, and ends that must write
 # all data.
 cairn_system_test(apps_test apps_test.py LABELS ci)
