@@ -57,6 +57,17 @@ TEST_P(SignalledCalls, ALookupWaitsForARenameThatWasSent) {
   cluster_->mount_node(1).resume();
 }
 
+TEST_P(SignalledCalls, ARenameLeavesTheErrorToTheNextOne) {
+  write_while_servers_hang();
+  kill_during(kernel(0).rename("/d/new", "/d/old"));
+  cluster_->mount_node(0).pause();
+  cluster_->simulator().run_for(15s);
+  cluster_->mount_node(0).resume();
+  cluster_->simulator().run_for(2s);
+  resume_servers();
+  EXPECT_EQ(EIO, run(0, kernel(0).rename("/d/new", "/d/old")));
+}
+
 TEST_P(SignalledCalls, ATruncationLeavesNoOldPages) {
   cluster_->simulator().run_for(2s);
   EXPECT_EQ("synced", read(0, file_));

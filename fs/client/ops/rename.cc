@@ -20,7 +20,7 @@ bool lacks_data_on_disk(const Inode* inode) {
 
 // A file that replaces another one must be on disk first, or a crash could leave neither the old content nor the new.
 Task<Result<void>> write_what_replaces(Client& client, InodeId parent, std::string name, InodeId new_parent,
-                                       std::string new_name) {
+                                       std::string new_name, RequestId request) {
   // These two checks only save lookups.
   if (client.names.find(new_parent, new_name) == InodeId()) co_return Result<void>();
   if (!client.names.find(parent, name) && client.inodes.with_losses().empty() &&
@@ -36,6 +36,7 @@ Task<Result<void>> write_what_replaces(Client& client, InodeId parent, std::stri
   if (!*replaced) co_return Result<void>();
   Result<void> synced;
   if (inode->writer()) synced = co_await inode->writer()->sync();
+  if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);  // the next call needs the error
   if (inode->data_lost && client.inodes.take_data_loss(*inode) && synced)
     synced = Error(ErrorCode::kIo, "written data of the new file was lost");
   co_return synced;
@@ -56,8 +57,8 @@ Task<Result<void>> rename(Client& client, InodeId parent, std::string name, Inod
   const bool exchange = (flags & kRenameExchange) != 0;
   Result<void> written;
   if ((flags & kRenameNoReplace) == 0)
-    written = co_await write_what_replaces(client, parent, name, new_parent, new_name);
-  if (written && exchange) written = co_await write_what_replaces(client, new_parent, new_name, parent, name);
+    written = co_await write_what_replaces(client, parent, name, new_parent, new_name, request);
+  if (written && exchange) written = co_await write_what_replaces(client, new_parent, new_name, parent, name, request);
   if (!written) co_return written;
   bool trash = client.escrow.rules().trash;
   if (trash) trash = co_await client.charges.complete_for_trash(new_parent, new_name);

@@ -93,7 +93,7 @@ Task<Result<void>> OutsideChanges::ask_end(TimePoint until) {
 
 Task<Result<void>> OutsideChanges::ask_size(TimePoint until) {
   // The change may still be under way, and a question would overtake it. This empty change follows it in the log, or
-  // acknowledges its number, so that the masters refuse it.
+  // acknowledges its number, so that the masters refuse it. Only an even older unanswered change prevents that.
   const Result<MutationReply> fenced = co_await shared_.master.mutate_until(ReturnChunksOp{}, until);
   if (!fenced) co_return fenced.error();
   GetAttributesRequest request{.inode = inode_.id()};
