@@ -450,7 +450,7 @@ Result<void> MountProcess::serve_control_socket() {
 
 Task<HttpResponse> MountProcess::answer_sync() {
   Result<void> synced = co_await file_system_->sync_mount(world_.clock().now() + options_.flush_timeout);
-  if (!synced) co_return HttpResponse{.status = 500, .body = synced.error().message() + "\n"};
+  if (!synced) co_return HttpResponse{.status = 500, .body = synced.error().message()};
   co_return HttpResponse{.body = "ok\n"};
 }
 
