@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "chunkserver/store/identity.h"
 #include "tests/sim/end_to_end.h"
 #include "tests/sim/server_image.h"
 
@@ -166,9 +167,11 @@ TEST_F(OldServerDisk, AnOldCloneThatTakesTheIdDoesNotHideTheOriginalsWrites) {
   ASSERT_EQ(read_all(), "nnnnnn");
   cluster_.server(0).crash(Crash::kProcess);
   stop_other_servers();
+  cluster_.simulator().run_for(5s);
   snapshot_.write_to(cluster_.server(1).memory_disk());
   cluster_.start_server(1);
   cluster_.simulator().run_for(5s);
+  ASSERT_TRUE(leave_server(cluster_.server(0).memory_disk(), {"/data"}));  // as the program does if its id is taken
   cluster_.start_server(0);
   cluster_.simulator().run_for(20s);
   EXPECT_EQ(read_all(), "nnnnnn");
