@@ -152,6 +152,10 @@ void RestoredChunks::add_warnings(std::vector<Warning>& warnings) const {
   if (restore->source == RestoreSource::kRescue) from = "rescued from chunkservers, as of ";
   if (restore->source == RestoreSource::kMaster) from = "recovered from one master of a lost group, as of ";
   std::string text = "the metadata was " + from + when(restore->taken_ns);
+  if (!changed_in_snapshots_.empty()) {
+    text += "; deleted snapshots have returned, and may show later data, as in inode " +
+            to_string(*changed_in_snapshots_.begin());
+  }
   if (!restore->finished) {
     text += "; file data is available when all chunkservers have reported their chunks";
     for (ServerId server : not_reported()) {
@@ -162,10 +166,6 @@ void RestoredChunks::add_warnings(std::vector<Warning>& warnings) const {
     UnknownTotals sum = unknown_totals();
     text += "; " + std::to_string(sum.chunks) + " chunks (" + std::to_string(sum.bytes) +
             " bytes) on the chunkservers belong to no file, and are kept";
-  }
-  if (!changed_in_snapshots_.empty()) {
-    text += "; deleted snapshots have returned, and may show later data, as in inode " +
-            to_string(*changed_in_snapshots_.begin());
   }
   warnings.push_back(
       make_warning(restore->finished ? WarningCode::kMetadataRestored : WarningCode::kRestoreWaiting, std::move(text)));

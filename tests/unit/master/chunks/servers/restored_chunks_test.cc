@@ -128,11 +128,13 @@ TEST_F(RestoredChunksTest, DisksThatReturnLateBringTheirChunksToAnyServer) {
 
 TEST_F(RestoredChunksTest, TheStatusWarnsOfSnapshotsWithLaterData) {
   const SimServers::File file = servers_.write("f");
-  SimClient admin(servers_.master, "command", "");
-  servers_.master.node().spawn(
-      propose(&servers_.master.server()->log(), encode_command(EndSession{servers_.client.session()})));
-  servers_.run_for(5s);
-  ASSERT_TRUE(admin.mutate(SnapshotOp{.directory = kRootInode, .name = "s", .user = {.admin = true}}));
+  const MutateRequest snapshot{.session = servers_.client.session(),
+                               .sequence = servers_.client.last_sequence() + 1,
+                               .first_unacknowledged = 1,
+                               .op = SnapshotOp{.directory = kRootInode, .name = "s", .user = {.admin = true}}};
+  servers_.master.node().spawn(propose(&servers_.master.server()->log(), encode_command(snapshot)));
+  servers_.run_for(1s);
+  ASSERT_EQ(servers_.master.server()->machine().counters().trees.last_epoch, 1U);
   take_export();
   servers_[1].hold(file.chunk, 2, kMiB, 9);
   restore();
