@@ -232,6 +232,8 @@ void Balancer::begin(const RepairStep& step) {
     room_.need.freed(now);
     note(to.came, now, step.bytes);
     to.got = from.gave = now;
+    // A chunk that returns before its old copy was deleted frees nothing there.
+    if (const auto returned = leaving_.extract({step.target, step.stored()})) to.leaving -= returned.mapped();
     from.leaving += step.bytes;
     leaving_[{step.source, step.stored()}] += step.bytes;
     left_.push_back({.at = now, .server = step.source, .chunk = step.stored()});
