@@ -218,6 +218,17 @@ std::vector<Warning> Overview::warnings() const {
   return out;
 }
 
+std::pair<uint64_t, uint64_t> Overview::space_of_all() const {
+  std::vector<uint64_t> sizes, rooms;
+  for (const ServerStatus& server : servers()) {
+    sizes.push_back(server.space.total_bytes);
+    rooms.push_back(server.space.free_bytes);
+  }
+  const Goal goal = room_.core.machine().cluster().default_goal;
+  const uint8_t least = needed_for_writing();
+  return {storable_bytes(std::move(sizes), goal, least), storable_bytes(std::move(rooms), goal, least)};
+}
+
 std::pair<uint64_t, uint64_t> Overview::space(Goal goal, uint8_t min_copies) const {
   const CounterRecord counters = room_.core.machine().counters();
   Space& known = spaces_[{goal.byte(), min_copies}];

@@ -20,4 +20,4 @@ cairn_library(master_trees
     trees.cc
     writer_search.cc
   DEPS cairn::master_core cairn::master_chunks cairn::master_sessions cairn::master_leases cairn::master_namespace
-       cairn::master_placement cairn::proto cairn::runtime cairn::base)
+       cairn::proto cairn::runtime cairn::base)

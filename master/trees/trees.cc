@@ -7,7 +7,6 @@
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/tree_reads.h"
-#include "master/placement/storable.h"
 #include "master/trees/clone_limits.h"
 #include "master/trees/quota_freezes.h"
 #include "master/trees/tree_warnings.h"
@@ -232,16 +231,8 @@ Task<std::vector<Warning>> Trees::warnings() {
   const TreeCounters trees = core_.machine().counters().trees;
   if (trees.last_epoch == 0 && trees.rules_version == 0 && schedules_.failures().empty())
     co_return std::vector<Warning>();
-  // Servers that are down or take no chunks count with their space: deleting snapshots would not help them.
-  std::vector<uint64_t> sizes, rooms;
-  for (const ServerStatus& server : chunks_.overview().servers()) {
-    sizes.push_back(server.space.total_bytes);
-    rooms.push_back(server.space.free_bytes);
-  }
-  const Goal goal = core_.machine().cluster().default_goal;
-  const uint8_t least = chunks_.overview().needed_for_writing();
-  const uint64_t total = storable_bytes(std::move(sizes), goal, least);
-  const uint64_t free = storable_bytes(std::move(rooms), goal, least);
+  // Deleting snapshots would not help servers that are down or take no chunks.
+  const auto [total, free] = chunks_.overview().space_of_all();
   TreeSituation situation{
       .now = core_.world().clock().wall().ns, .nearly_full = free < total / kNearlyFullPart, .failures = {}};
   for (const auto& [directory, failure] : schedules_.failures())
