@@ -12,7 +12,7 @@ import time
 
 from local_cluster import PATIENCE
 from support.endurance import faults
-from support.endurance.databases import Databases, Sqlite
+from support.endurance.database_programs import Databases, Sqlite
 from support.endurance.file_programs import Archive, Backup, Git, Ledger, Queue
 from support.endurance.levels import Levels
 from support.endurance.program import say
