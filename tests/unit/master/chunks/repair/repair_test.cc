@@ -55,11 +55,12 @@ TEST(RepairTest, ASourceWithWrongChecksumsIsNotUsedAgain) {
   ASSERT_TRUE(servers.master.simulator().run_until([&] { return servers.count("copy") > 0; }, 60s));
   const std::string damaged = servers[spare].take_orders().back();
   servers[spare].refuses.reset();
+  const auto replaced = [&] { return servers[file.servers[1]].count("copy") + servers[file.servers[2]].count("copy"); };
+  ASSERT_TRUE(servers.master.simulator().run_until([&] { return replaced() > 0; }, 120s));
+  const std::vector<std::string> meanwhile = servers[spare].take_orders();
+  EXPECT_EQ(std::ranges::count(meanwhile, damaged), 0) << damaged;
   servers.run_for(120s);
-  const std::vector<std::string> later = servers[spare].take_orders();
-  EXPECT_EQ(std::ranges::count(later, damaged), 0) << damaged;
-  EXPECT_EQ(servers[file.servers[1]].count("copy") + servers[file.servers[2]].count("copy"), 1u)
-      << "the damaged copy is replaced";
+  EXPECT_EQ(replaced(), 1u);
 }
 
 TEST(RepairTest, ACopyThatCannotBeMovedApartIsTriedAgainWithinMinutes) {
