@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/printable.h"
 
 namespace cairn {
 namespace {
@@ -53,6 +54,17 @@ void drop_unknown(std::vector<prometheus::MetricFamily>& families) {
     std::erase_if(family.metric, [](const prometheus::ClientMetric& one) { return std::isnan(one.gauge.value); });
   }
   std::erase_if(families, [](const prometheus::MetricFamily& family) { return family.metric.empty(); });
+}
+
+// Prometheus discards the whole page if one label is not UTF-8.
+void escape_labels(std::vector<prometheus::MetricFamily>& families) {
+  for (prometheus::MetricFamily& family : families) {
+    for (prometheus::ClientMetric& metric : family.metric) {
+      for (prometheus::ClientMetric::Label& label : metric.label) {
+        if (!is_utf8(label.value)) label.value = printable(label.value);
+      }
+    }
+  }
 }
 
 }  // namespace
@@ -124,6 +136,7 @@ std::string Metrics::render() {
     callback();
   std::vector<prometheus::MetricFamily> families = impl_->registry.Collect();
   drop_unknown(families);
+  escape_labels(families);
   return prometheus::TextSerializer().Serialize(families);
 }
 

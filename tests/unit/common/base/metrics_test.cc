@@ -68,5 +68,11 @@ TEST(Metrics, LatencyBoundsGoFrom50MicrosecondsTo10Seconds) {
   EXPECT_TRUE(std::is_sorted(bounds.begin(), bounds.end()));
 }
 
+TEST(Metrics, LabelsAreAlwaysUtf8) {
+  Metrics metrics;
+  metrics.gauge("cairn_odd", "Odd.", {{"holder", "b\xfcro"}}).set(1);
+  EXPECT_THAT(metrics.render(), HasSubstr(R"(cairn_odd{holder="b\\xfcro"} 1)"));
+}
+
 }  // namespace
 }  // namespace cairn
