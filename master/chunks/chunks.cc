@@ -82,7 +82,7 @@ struct Chunks::Parts {
         backups(room),
         down(room),
         survival(room, down, repair),
-        overview(room, down, survival, repair, balancer, restored, refused, forecast, backups),
+        overview(room, down, survival, repair, balancer, restored, refused, forecast, backups, new_chunks),
         tasks(room.make_tasks()) {}
   // Retries what failed while a chunkserver was missing.
   void server_came();

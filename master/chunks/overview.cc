@@ -31,7 +31,7 @@ void add_removed_servers(const Machine& machine, std::vector<Warning>& warnings)
 
 Overview::Overview(const ChunkRoom& room, const DownCopies& down, const SurvivalWatch& survival, const Repair& repair,
                    const Balancer& balancer, const RestoredChunks& restored, const RefusedServers& refused,
-                   const FillForecast& forecast, const Backups& backups)
+                   const FillForecast& forecast, const Backups& backups, const NewChunks& new_chunks)
     : room_(room),
       down_(down),
       survival_(survival),
@@ -40,7 +40,8 @@ Overview::Overview(const ChunkRoom& room, const DownCopies& down, const Survival
       restored_(restored),
       refused_(refused),
       forecast_(forecast),
-      backups_(backups) {}
+      backups_(backups),
+      new_chunks_(new_chunks) {}
 
 std::string Overview::label_of_goal(Goal goal) const {
   const std::vector<std::string> labels = room_.core.machine().cluster().labels;
@@ -189,6 +190,13 @@ std::vector<Warning> Overview::warnings() const {
   } else if (alive == min_copies) {
     out.push_back(
         make_warning(WarningCode::kNoSpareChunkserver, "if one more chunkserver fails, new data cannot be written"));
+  }
+  // No record lists the directories that need more copies than the root, so only their writers reveal them.
+  if (const uint8_t unmet = new_chunks_.unmet_min_copies(); unmet > min_copies) {
+    out.push_back(make_warning(WarningCode::kCannotWrite,
+                               "new data of files with min_copies " + std::to_string(unmet) +
+                                   " cannot be written: too few chunkservers accept new chunks",
+                               "start or add chunkservers, free space, or end a drain or a maintenance"));
   }
   const ColdCounters cold = room_.core.machine().counters().cold;
   if (const std::string obstacle = cold.chunks_in(ColdForm::kWaiting) > 0 ? coding_obstacle(room_) : "";

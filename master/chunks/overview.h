@@ -20,6 +20,7 @@
 #include "master/chunks/servers/refused_servers.h"
 #include "master/chunks/servers/restored_chunks.h"
 #include "master/chunks/space/fill_forecast.h"
+#include "master/chunks/space/new_chunks.h"
 #include "master/chunks/survival/survival_watch.h"
 
 namespace cairn {
@@ -28,7 +29,7 @@ class Overview {
  public:
   Overview(const ChunkRoom& room, const DownCopies& down, const SurvivalWatch& survival, const Repair& repair,
            const Balancer& balancer, const RestoredChunks& restored, const RefusedServers& refused,
-           const FillForecast& forecast, const Backups& backups);
+           const FillForecast& forecast, const Backups& backups, const NewChunks& new_chunks);
 
   std::vector<ServerStatus> servers() const;
   std::vector<ServerStatus> servers_with_disks() const;
@@ -78,6 +79,7 @@ class Overview {
   const RefusedServers& refused_;
   const FillForecast& forecast_;
   const Backups& backups_;
+  const NewChunks& new_chunks_;
   mutable std::map<std::pair<uint8_t, uint8_t>, Space> spaces_;  // by goal and min_copies
   mutable uint8_t root_min_copies_ = kMaxGoal;                   // when the root directory was last found in memory
 };

@@ -13,6 +13,7 @@ namespace {
 constexpr size_t kChunksTogether = 16;
 constexpr Duration kPlaceWait = std::chrono::seconds(3);
 constexpr Duration kPlacePause = std::chrono::milliseconds(200);
+constexpr Duration kRefusalRemembered = std::chrono::minutes(10);  // long enough for an alert
 
 // Whether writers have enough servers with space once those return that are down, but not out.
 bool is_room_only_away(const ChunkRoom& room) {
@@ -65,6 +66,16 @@ Task<void> NewChunks::pause() {
   (void)co_await room_.work.wait_until(room_.clock(), room_.now() + kPlacePause);
 }
 
+uint8_t NewChunks::unmet_min_copies() const {
+  const auto takes = [this](ServerId server) { return room_.servers.takes(server, kLeastRoomBytes); };
+  const auto takers = std::ranges::count_if(room_.servers.ids(), takes);
+  uint8_t unmet = 0;
+  for (const auto& [min_copies, at] : refused_at_) {
+    if (takers < min_copies && room_.now() < at + kRefusalRemembered) unmet = min_copies;
+  }
+  return unmet;
+}
+
 Result<void> NewChunks::place_now(GrantChunksOp& op, uint64_t room_bytes) {
   if (op.placements.size() > kMaxGrantsPerOp) return Error(ErrorCode::kInvalid, "too many chunks in one request");
   ClusterRecord cluster = room_.core.machine().cluster();
@@ -82,7 +93,10 @@ Result<void> NewChunks::place_now(GrantChunksOp& op, uint64_t room_bytes) {
   for (size_t i = 0; i < op.placements.size(); ++i) {
     if (i % kChunksTogether == 0 || !std::ranges::all_of(chosen, takes)) {
       Result<std::vector<ServerId>> others = choose_for(op.avoid, request, servers, room_.core.world().random());
-      if (!others && placements.empty()) return others.error();
+      if (!others && placements.empty()) {
+        refused_at_[min_copies] = room_.now();
+        return others.error();
+      }
       if (!others) break;  // grant fewer than requested
       chosen = std::move(*others);
     }

@@ -3,6 +3,8 @@
 // Event-loop thread only. Destroy it only when no call is waiting.
 #pragma once
 
+#include <map>
+
 #include "common/proto/messages.h"
 #include "common/runtime/task.h"
 #include "master/chunks/chunk_room.h"
@@ -23,6 +25,8 @@ class NewChunks {
   // When a writer last lacked space that the return of a chunkserver would not provide.
   TimePoint lacked_at() const { return lacked_at_; }
   Task<void> pause();
+  // The highest min_copies for which a writer was recently refused, and would still be; 0 if there is none.
+  uint8_t unmet_min_copies() const;
 
  private:
   // Uses only servers that have `room_bytes` free.
@@ -32,6 +36,7 @@ class NewChunks {
   const Balancer& balancer_;
   const Garbage& garbage_;
   TimePoint lacked_at_ = TimePoint::min();
+  std::map<uint8_t, TimePoint> refused_at_;  // by min_copies
 };
 
 }  // namespace cairn

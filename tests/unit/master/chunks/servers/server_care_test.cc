@@ -119,5 +119,18 @@ TEST_F(ServerCareTest, DrainingADiskWarnsIfTheOthersAreTooFull) {
   EXPECT_TRUE(servers.client.ask(request).value().warning.contains("too little free space"));
 }
 
+TEST_F(ServerCareTest, AWriterThatNeedsMoreCopiesThanTheRootCausesAWarning) {
+  SimServers servers(3);
+  ASSERT_TRUE(care(servers, 1, ServerCare::kMaintenance, 600'000));
+  EXPECT_FALSE(warns_of(servers, "min_copies 3"));
+  GrantChunksOp grant;
+  grant.min_copies = 3;
+  grant.placements.resize(1);
+  ASSERT_FALSE(servers.client.mutate(grant));
+  EXPECT_TRUE(warns_of(servers, "min_copies 3"));
+  ASSERT_TRUE(care(servers, 1, ServerCare::kMaintenance, 0));
+  EXPECT_FALSE(warns_of(servers, "min_copies 3"));
+}
+
 }  // namespace
 }  // namespace cairn
