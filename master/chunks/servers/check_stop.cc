@@ -138,13 +138,15 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
   }
   if (room.restoring())
     co_return Error(ErrorCode::kBusy, "the restored metadata is being compared with the chunkservers");
+  const Result<InodeRecord> root = co_await room.inode(kRootInode);
+  if (!root) co_return root.error();
+  const uint8_t min_copies = std::max(room.core.machine().cluster().default_min_copies, root->attributes.min_copies);
   const StopAnswers answers = co_await ask_all_to_confirm(&room, request.servers);
   const Servers servers = servers_without(room.servers, request.servers, answers);
   CheckStopReply reply;
   reply.unconfirmed = servers.unconfirmed;
   reply.takers_left = static_cast<uint32_t>(servers.takers.size());
-  reply.takers_needed =
-      std::min<uint32_t>(room.least_copies(room.core.machine().cluster().default_min_copies), servers.takers_now);
+  reply.takers_needed = std::min<uint32_t>(room.least_copies(min_copies), servers.takers_now);
   reply.next = request.after;
   const TimePoint until = room.now() + kWork;
   while (!reply.last && room.now() < until) {

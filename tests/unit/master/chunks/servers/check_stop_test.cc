@@ -155,5 +155,10 @@ TEST_F(CheckStopTest, AServerThatIsStillReportingKeepsItsOnlyCopiesAvailable) {
   EXPECT_EQ(check({holder.value}).unreadable, 1U);
 }
 
+TEST_F(CheckStopTest, NewFilesNeedTheMinCopiesOfTheRoot) {
+  ASSERT_TRUE(servers_.client.mutate(SetGoalOp{.inode = kRootInode, .goal = 3, .min_copies = 3}));
+  EXPECT_EQ(check({1, 2}).takers_needed, 3U);
+}
+
 }  // namespace
 }  // namespace cairn
