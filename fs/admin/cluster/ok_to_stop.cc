@@ -1,6 +1,7 @@
 #include "fs/admin/cluster/ok_to_stop.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <fmt/core.h>
 #include <fmt/ranges.h>
 #include <set>
@@ -78,6 +79,41 @@ Result<void> choose(const std::string& name, const std::vector<ServerStatus>& se
       chosen.masters.push_back(std::move(master));
   }
   return {};
+}
+
+// The names of the machine at this network host: its servers may use several networks. Leaves out names that several
+// machines seem to have, such as "localhost".
+std::set<std::string> machine_names_at(const std::string& host, const AllServers& all) {
+  std::set<std::string> names;
+  for (const ServerStatus& server : all.servers) {
+    if (network_host(server.address) == host) names.insert(server.host);
+  }
+  for (const SeenMaster& master : all.group.masters) {
+    if (master.member && network_host(master.address) == host) names.insert(reported_host(master));
+  }
+  std::erase_if(names, [&all](const std::string& name) {
+    return name.empty() || network_hosts_of(name, all.servers, {}).size() > 1 ||
+           network_hosts_of(name, {}, all.group).size() > 1;
+  });
+  return names;
+}
+
+// Disks with different labels appear as chunkservers on consecutive ports (split_by_labels()). Separate processes may
+// look the same, which only makes the answer more cautious.
+bool seem_one_process(const ServerStatus& one, const ServerStatus& other) {
+  constexpr int kLabelPortsApart = 10;
+  if (one.labels == other.labels || one.domain != other.domain) return false;
+  const Result<Address> a = parse_address(one.address), b = parse_address(other.address);
+  return a && b && a->host_or_path == b->host_or_path && std::abs(a->port - b->port) == kLabelPortsApart;
+}
+
+void add_other_ports(const std::vector<ServerStatus>& servers, std::vector<ServerStatus>& chosen) {
+  for (size_t i = 0; i < chosen.size(); ++i) {
+    for (const ServerStatus& server : servers) {
+      if (seem_one_process(chosen[i], server) && std::ranges::count(chosen, server.server, &ServerStatus::server) == 0)
+        chosen.push_back(server);
+    }
+  }
 }
 
 template <class Id>
@@ -171,7 +207,12 @@ Result<StoppingServers> choose_stopping(const AllServers& all, const std::vector
   for (const std::string& name : names) {
     Result<void> known = choose(name, all.servers, all.group, chosen);
     if (!known) return known.error();
+    for (const std::string& machine : machine_names_at(name, all)) {
+      known = choose(machine, all.servers, all.group, chosen);
+      if (!known) return known.error();
+    }
   }
+  add_other_ports(all.servers, chosen.servers);
   return chosen;
 }
 

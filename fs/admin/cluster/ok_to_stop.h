@@ -20,7 +20,7 @@ struct StoppingServers {
   std::vector<SeenMaster> masters;
 };
 // Each name is an address, its host, the name that a machine reports, or the first digits of an id. kInvalid if one is
-// unknown or ambiguous.
+// unknown or ambiguous. Adds the servers that stop together with the named ones.
 Result<StoppingServers> choose_stopping(const AllServers& all, const std::vector<std::string>& names);
 
 struct StopVerdict {

@@ -46,8 +46,22 @@ TEST(ServerNames, TheNameOfAMachineSelectsAllItsServersEvenIfSomeDoNotReportIt) 
   };
   EXPECT_THAT(counts("node1"), testing::ElementsAre(2U, 1U));
   EXPECT_THAT(counts("node2"), testing::ElementsAre(1U, 1U));
+  EXPECT_THAT(counts("10.1.0.2"), testing::ElementsAre(1U, 1U)) << "the machine is in two networks";
+  all.servers[3].host = "node2";
+  EXPECT_THAT(counts("10.1.0.2"), testing::ElementsAre(0U, 1U)) << "two machines have this name";
   EXPECT_FALSE(choose_stopping(all, {"node3"}));
   EXPECT_FALSE(choose_stopping(all, {""}));
+}
+
+TEST(ServerNames, AllPortsOfAChunkserverStopTogether) {
+  AllServers all;
+  all.servers = {{.server = ServerId(1), .address = "tcp:10.0.0.1:9410"},
+                 {.server = ServerId(2), .address = "tcp:10.0.0.1:9430", .labels = {"slow"}},
+                 {.server = ServerId(3), .address = "tcp:10.0.0.1:9420", .labels = {"flash"}},
+                 {.server = ServerId(4), .address = "tcp:10.0.0.2:9410"},
+                 {.server = ServerId(5), .address = "tcp:10.0.0.2:9420"}};
+  EXPECT_EQ(choose_stopping(all, {"10.0.0.1:9410"}).value().servers.size(), 3U);
+  EXPECT_EQ(choose_stopping(all, {"10.0.0.2:9410"}).value().servers.size(), 1U);
 }
 
 }  // namespace
