@@ -61,8 +61,9 @@ struct StopAttempt {
   Result<StoppingServers> chosen = ErrorCode::kCancelled;
   Result<StopVerdict> verdict = ErrorCode::kCancelled;
 
-  // Why waiting may help; empty if the answer is yes, or a lasting error.
+  // Why waiting may help; empty if the answer is yes, or a lasting refusal or error.
   std::string obstacle() const {
+    if (verdict && is_refusal_final(*all, *chosen, verdict->loss)) return {};
     if (verdict) return verdict->reasons.empty() ? "" : fmt::format("{}", fmt::join(verdict->reasons, "; "));
     if (all && !chosen) return {};
     const Error& error = all ? verdict.error() : all.error();

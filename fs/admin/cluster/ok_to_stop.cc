@@ -216,6 +216,15 @@ Result<StoppingServers> choose_stopping(const AllServers& all, const std::vector
   return chosen;
 }
 
+bool is_refusal_final(const AllServers& all, const StoppingServers& stopping, const CheckStopReply& loss) {
+  const SeenGroup& group = all.group;
+  const bool is_settled = group.leader && group.voters_there() == group.masters.size() && loss.unreadable == 0 &&
+                          loss.missing.empty() && loss.unconfirmed.empty();
+  if (!is_settled) return false;
+  if (all.servers.size() - stopping.servers.size() < loss.takers_needed) return true;
+  return loss.unwritable == 0 && group.voters() - stopping.masters.size() <= group.voters() / 2;
+}
+
 Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> masters, AllServers all,
                                      StoppingServers stopping, ShowProgress show) {
   Result<CheckStopReply> loss = co_await ask_loss(world, masters, stopping.servers, std::move(show));

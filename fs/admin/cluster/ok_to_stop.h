@@ -29,5 +29,7 @@ struct StopVerdict {
 };
 Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> masters, AllServers all,
                                      StoppingServers stopping, ShowProgress show);
+// Whether the cluster has too few servers for this stop, and waiting would not make the stop any safer.
+bool is_refusal_final(const AllServers& all, const StoppingServers& stopping, const CheckStopReply& loss);
 
 }  // namespace cairn

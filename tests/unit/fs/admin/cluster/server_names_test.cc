@@ -64,5 +64,22 @@ TEST(ServerNames, AllPortsOfAChunkserverStopTogether) {
   EXPECT_EQ(choose_stopping(all, {"10.0.0.2:9410"}).value().servers.size(), 1U);
 }
 
+TEST(ServerNames, WaitingDoesNotHelpTheOnlyMasterOrOneOfTwoChunkservers) {
+  const MasterMember member{.master = MasterId(1), .role = MasterRole::kVoter};
+  MasterStatusReply says{.master = member.master};
+  says.leading = true;
+  says.members = {member};
+  AllServers all;
+  all.group.masters = {{.says = says, .member = member}};
+  all.group.leader = 0;
+  all.servers.resize(2);
+  const StoppingServers one{.servers = {all.servers[0]}};
+  EXPECT_TRUE(is_refusal_final(all, {.masters = all.group.masters}, {}));
+  EXPECT_TRUE(is_refusal_final(all, one, {.takers_needed = 2}));
+  EXPECT_FALSE(is_refusal_final(all, one, {.unreadable = 1, .takers_needed = 2})) << "repair may copy the chunk";
+  all.servers.resize(3);
+  EXPECT_FALSE(is_refusal_final(all, one, {.takers_needed = 2}));
+}
+
 }  // namespace
 }  // namespace cairn
