@@ -402,6 +402,8 @@ void MasterServer::Impl::update_metrics() {
 // A follower cannot tell how far behind it is, so it asks the leader.
 Task<HttpResponse> MasterServer::Impl::answer_ready() {
   Result<void> ready = health();
+  if (ready && log->leading() && log->status().stalled)
+    ready = Error(ErrorCode::kUnavailable, "this master leads, but applies no changes: check the masters' disks");
   if (ready && services && !log->leading()) ready = co_await check_caught_up(world, services->group.status());
   co_return health_page([&ready] { return ready; })({});
 }

@@ -37,6 +37,7 @@ std::vector<WarningCode> group_warning_codes(const MasterStatusReply& own, bool 
   std::vector<WarningCode> codes;
   const VoterState state = voter_state(&own, nullptr);
   if (state != VoterState::kCounts && state != VoterState::kDiskFull) codes.push_back(WarningCode::kMasterNotCounting);
+  if (own.leading && own.stalled) codes.push_back(WarningCode::kNoLeader);
   if (is_disk_nearly_full(own)) codes.push_back(WarningCode::kMasterDiskNearlyFull);
   // The leader's full disk is among the warnings about the cluster.
   if (own.disk_low && !own.leading) codes.push_back(WarningCode::kMasterDiskFull);

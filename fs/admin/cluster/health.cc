@@ -44,6 +44,8 @@ Health health_of(const ClusterStatus& status) {
   const std::optional<Survival>& survival = status.leader->survival;
   if (chunks.lost > 0 || (survival && survival->known && !survival->losses.readable)) {
     health.summary = "Some data cannot be read.";
+  } else if (const MasterStatusReply* leader = status.group.leading(); leader && leader->stalled) {
+    health.summary = "The leading master applies no changes, so programs that use the cluster have to wait.";
   } else if (chunks.counting || (survival && !survival->known)) {
     if (chunks.at_risk == 0) health.level = "warning";
     health.summary = "The cluster needs attention. It is not known yet whether all data can be read.";

@@ -272,6 +272,10 @@ std::vector<Warning> SeenGroup::warnings() const {
     } else if (master.member && master.member->role != MasterRole::kVoter) {
       out.push_back(make_warning(WarningCode::kMasterNotAdded, "master " + master.address + " is not a voter yet",
                                  "to continue: cairn master add " + master.address));
+    } else if (leading() == &*master.says && master.says->stalled) {
+      out.push_back(make_warning(WarningCode::kNoLeader,
+                                 "the leading master " + master.address + " applies no changes, so programs wait",
+                                 "check the disks and logs of the masters, and keep their directories"));
     } else if (leader && !votes(master) && state_of(master) != VoterState::kDiskFull) {
       out.push_back(make_warning(WarningCode::kMasterNotCounting,
                                  "master " + master.address + " " + obstacle_of(master) + ", so it does not count"));

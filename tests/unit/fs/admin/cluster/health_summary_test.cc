@@ -18,5 +18,16 @@ TEST(HealthSummary, PromisesReadableDataOnlyIfTheLeaderHasJudgedSo) {
   EXPECT_THAT(summary({.known = true, .losses = {.readable = true}}), ::testing::StartsWith("All data can be read"));
 }
 
+TEST(HealthSummary, ALeaderThatAppliesNothingIsCritical) {
+  MasterStatusReply says;
+  says.leading = says.stalled = true;
+  ClusterStatus status{.leader = StatusReply()};
+  status.group.masters = {{.says = says, .member = MasterMember{.role = MasterRole::kVoter}}};
+  status.group.leader = 0;
+  status.warnings = status.group.warnings();
+  EXPECT_TRUE(has_code(status.warnings.at(0), WarningCode::kNoLeader));
+  EXPECT_EQ(health_of(status).level, "critical");
+}
+
 }  // namespace
 }  // namespace cairn
