@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 #include <functional>
 
+#include "common/base/shell_word.h"
 #include "common/base/units.h"
 #include "common/namespace/quota_errors.h"
 #include "common/namespace/snapshot_inodes.h"
@@ -72,7 +73,8 @@ void warn_of_space(const RecordReader& records, std::vector<Warning>& warnings) 
         WarningCode::kSnapshotsKeepSpace,
         fmt::format("the cluster is nearly full, and the snapshots of {} keep up to {} MiB of old data per copy", path,
                     (bytes + kMiB - 1) / kMiB),
-        fmt::format("delete the oldest first, with 'cairn snapshot delete MOUNTPOINT{} {}'", path, tree.second)));
+        fmt::format("delete the oldest first, with 'cairn snapshot delete MOUNTPOINT{} {}'", shell_word(path),
+                    shell_word(tree.second))));
   }
 }
 

@@ -1,4 +1,5 @@
 // Cold files in a cluster that has no space for their copies.
+#include "master/trees/tree_warnings.h"
 #include "tests/sim/coded_fixture.h"
 
 namespace cairn {
@@ -122,6 +123,17 @@ TEST_F(CodedSpace, MaintenanceIsNoReasonToDeleteSnapshots) {
   const StatusReply reply = status();
   for (const std::string& warning : reply.warnings)
     EXPECT_FALSE(warning.contains("the cluster is nearly full")) << warning;
+}
+
+TEST_F(CodedSpace, TheAdviceToDeleteASnapshotIsSafeToPaste) {
+  const MetaOp snapshot = SnapshotOp{.name = "s; t"};
+  ASSERT_TRUE(on_mount<MutationReply>([&](FS& fs) { return change_trees(fs, kRootInode, snapshot); }));
+  ASSERT_TRUE(write("f", 0, "new"));
+  pass(20s);
+  const auto advise = [](const RecordReader& records) -> Result<std::vector<Warning>> {
+    return tree_warnings(records, {.nearly_full = true});
+  };
+  EXPECT_TRUE(machine().read(ReadMode::kMayBlock, advise).value().at(0).remedy.contains(R"( "s; t"')"));
 }
 
 TEST_F(CodedSpace, TheTrashStaysWhileAServerWithSpaceIsDown) {
