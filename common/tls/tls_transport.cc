@@ -53,8 +53,10 @@ Task<void> greet(AcceptingPtr accepting, std::shared_ptr<Stream> plain, uint64_t
   accepting->under_way.erase(number);
   if (accepting->closed) co_return;
   if (!secured) {
-    log_warning("tls.refused", "peer={} listening={} reason={}", plain->peer(), to_string(accepting->plain->address()),
-                quoted(secured.error().context));
+    if (!secured.failed_with(ErrorCode::kUnavailable)) {  // otherwise the peer has only closed the connection
+      log_warning("tls.refused", "peer={} listening={} reason={}", plain->peer(),
+                  to_string(accepting->plain->address()), quoted(secured.error().context));
+    }
     plain->close();
     co_return;
   }
