@@ -2,6 +2,10 @@
 # its metrics (master.http, chunkserver.http). Other machines must be able to reach it: use "0.0.0.0:9401", for example.
 # For a second cluster, add its targets to the same jobs, with another value of the label "cluster".
 rule_files: [alerts.yml]
+alerting:
+  alertmanagers:
+    - static_configs:
+        - targets: ["localhost:9093"]
 scrape_configs:
   - job_name: cairn-master
     scrape_interval: 15s
