@@ -158,3 +158,13 @@ tests:
       - expr: count by (alertname, alertstate, job, pod) (ALERTS)
         eval_time: 16m
         exp_samples: [{labels: '{alertname="CairnSingleCopies", alertstate="firing", job="a"}', value: 1}]
+
+  - name: a backup that stays old, and one that is soon replaced after a quiet day
+    interval: 1m
+    input_series:
+      - {series: 'cairn_cluster_backup_age_seconds{job="a"}', values: 4000+60x70}
+      - {series: 'cairn_cluster_backup_age_seconds{job="b"}', values: 0x60 86400x10}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{job!="", alertstate="firing"})
+        eval_time: 65m
+        exp_samples: [{labels: '{alertname="CairnBackupOld", job="a"}', value: 1}]

@@ -94,6 +94,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cold data stays in copies; 'cairn status' gives the reason
+      - alert: CairnBackupOld
+        expr: max by (cluster, namespace, job) (last_over_time(cairn_cluster_backup_age_seconds[2m])) > 3600
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The metadata backup on the chunkservers is hours old; 'cairn doctor' gives the reason
       - alert: CairnMirrorBehind
         expr: max by (cluster, namespace, job, directory, role, peer) (last_over_time(cairn_mirror_trouble[2m])) > 0
         for: 5m
