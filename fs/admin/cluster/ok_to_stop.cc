@@ -231,6 +231,8 @@ Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> mast
   if (!loss) co_return loss.error();
   StopVerdict verdict{.loss = std::move(*loss), .reasons = {}};
   add_reasons(verdict.loss, all.servers, verdict.reasons);
+  if (const MasterStatusReply* leader = all.group.leading(); leader && leader->stalled && !stopping.servers.empty())
+    verdict.reasons.emplace_back("the leading master applies no changes, so writers cannot move to other chunkservers");
   if (stopping.masters.empty()) co_return verdict;
   // Last, because checking the chunks can take long.
   const SeenGroup group = co_await probe_masters(world, std::move(masters));
