@@ -269,7 +269,8 @@ class ClusterChecks {
           shared.push_back(fmt::format("{} and {} share {}", first->name(), server.name(), disk.device));
       }
     }
-    add("failing_disk", true, failing, "look for errors in 'dmesg' and 'smartctl -a'; drain and replace the disk");
+    add("failing_disk", true, failing,
+        "free space if the disk is full; replace it if 'dmesg' or 'smartctl -a' shows errors");
     add("slow_master_disk", true, slow_masters,
         "changes of names and each fsync wait for it: move the master to an SSD of its own");
     add("slow_disk", true, slow,
