@@ -1,5 +1,6 @@
 #include "fs/mirror/service/stored_streams.h"
 
+#include <algorithm>
 #include <fmt/core.h>
 #include <utility>
 
@@ -77,6 +78,8 @@ Task<Result<std::string>> receive_round(Site& site, StreamReader& reader, Begin 
   Result<void> done = info ? check_fits(site, *info, begin) : info.error();
   if (done) info = co_await take(site, true, kEarlierReceiverWait);
   if (!done || !info) co_return done ? info.error() : done.error();
+  // The stream has the age at which it was written, and may have been stored for years.
+  begin.age_ms = std::max(begin.age_ms, info->age_ms({.current_at = std::max<int64_t>(begin.target.created, 0)}));
   Receiver receiver(site, *info, {.report = info->mirror.value_or(MirrorRecord()).report});
   done = co_await receiver.put(std::move(begin));
   const bool has_begun = done.has_value();

@@ -100,6 +100,15 @@ TEST_F(StoredStreams, NoRecordTouchesTheSnapshots) {
   EXPECT_EQ(first_difference(must(b_.picture(base)), must(a_.picture(a_.top()))), "");
 }
 
+TEST_F(StoredStreams, AStateAgesWhileItsStreamIsStored) {
+  take("monday");
+  const std::string stream = send(a_, "monday");
+  simulator_.run_for(20s);
+  must(receive(b_, stream));
+  const SiteInfo info = must(b_.info());
+  EXPECT_GE(info.age_ms(info.states.at(0)), 20'000U);
+}
+
 TEST_F(StoredStreams, AMissingBaseIsNamed) {
   take("monday");
   take("tuesday");
