@@ -80,6 +80,24 @@ std::string new_round_command(const Site& site, const SiteInfo& info) {
   return can_revert ? site.revert_command(info.base()) : site.command("resync");
 }
 
+// If the source is lost, the files of an unfinished first round are the only copy. Neither a directory that has taken
+// its place, nor the source after a recovery from an older dump, may discard them. A source of 0.5.0 cannot be asked.
+Task<Result<void>> check_may_discard_round(Site& site, const SiteInfo* info, PullOptions options, size_t source) {
+  const std::string sender = info->mirror.value_or(MirrorRecord()).round.value_or(MirrorRound()).source;
+  if (info->base() != nullptr || sender.empty()) co_return Result<void>();
+  options.sources = {options.sources[source % options.sources.size()]};
+  const Result<Standings> sites = co_await ask_other_site(site, info, &options);
+  if (!sites) co_return site.check_not_stopped();
+  const Standing& other = sites->other;
+  if (other.name == sender && std::ranges::count(other.pins, info->name, &Standing::Pin::mirror) > 0)
+    co_return Result<void>();
+  co_return Error(ErrorCode::kConflict,
+                  fmt::format("{} cannot continue this mirror's first round: it is another directory, or has forgotten "
+                              "the mirror. Check --from. To follow it, run {}, and pull again. That keeps the files "
+                              "that have arrived as a snapshot. To delete them instead, run {}",
+                              place_of(other), site.command("resync"), site.revert_command(nullptr)));
+}
+
 Error with_quota_advice(const Site& site, const SiteInfo& info, const Error& error) {
   return {error.code, fmt::format("{}. Raise that quota. Or free space at the source, and then run {}",
                                   reason_of(error), new_round_command(site, info))};
@@ -286,7 +304,7 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
   co_return answer;
 }
 
-// Only the administrator may give up a complete state. Half of a round has no value.
+// Only the administrator may give up a complete state. Beside one, half of a round has no value.
 Task<std::optional<Puller::Outcome>> Puller::obey(Site& site, const SiteInfo* info, Refusal refusal) {
   const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
   if (refusal.reason == Refusal::Reason::kNoBase) {
@@ -302,6 +320,8 @@ Task<std::optional<Puller::Outcome>> Puller::obey(Site& site, const SiteInfo* in
                 new_round_command(site, *info) + " at the mirror";
     co_return again_later({ErrorCode::kIo, std::move(reason)});
   }
+  const Result<void> allowed = co_await check_may_discard_round(site, info, options_, next_source_);
+  if (!allowed) co_return give_up(allowed.error());
   const Result<std::string> reverted = co_await revert_taken(site, mirror.base);
   if (!reverted) co_return again_later(reverted.error());
   co_return std::nullopt;

@@ -205,6 +205,15 @@ TEST_F(Pull, StopsWhenAnotherDirectoryTakesThePlaceOfTheSource) {
   EXPECT_TRUE(must(b_.picture(b_.top())).contains("./file"));
 }
 
+TEST_F(Pull, AnotherDirectoryDoesNotDiscardAnUnfinishedFirstRound) {
+  begin_long_round();
+  SimSite::kill(b_.pull_node());
+  must(a_.observe(a_.observer().rename(kRootInode, "top", kRootInode, "old", 0)));
+  must(a_.observe(a_.observer().make_directory(kRootInode, "top", 0755, {})));
+  EXPECT_THAT(message_of(pull_once()), HasSubstr("'cairn mirror resync /top'"));
+  EXPECT_TRUE(must(b_.picture(b_.top())).contains("./large"));
+}
+
 TEST_F(Pull, KeepsOneSnapshotAtTheSourceUntilItIsForgotten) {
   for (int i = 0; i < 3; ++i)
     must(pull_once());
