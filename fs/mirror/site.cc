@@ -17,6 +17,7 @@ namespace {
 
 constexpr Duration kCloseWait = std::chrono::seconds(3);
 constexpr Duration kAskAgain = 50ms;
+constexpr size_t kRememberedMastersMax = 10;
 constexpr uint64_t kCachedEntries = 50'000;
 constexpr uint64_t kBufferBytes = 64 * kMiB;
 
@@ -101,7 +102,12 @@ Site::Site(World& world, SiteOptions options, TaskGroup& stopper, std::unique_pt
   fs_->set_kernel_caches(no_kernel_.get());
 }
 
+// Earlier addresses stay, because one of them may be a name that follows the masters.
 Task<void> Site::close() {
+  std::vector<Address>& masters = options_.client.masters;
+  for (const Address& earlier : std::exchange(masters, fs_->masters())) {
+    if (masters.size() < kRememberedMastersMax && std::ranges::count(masters, earlier) == 0) masters.push_back(earlier);
+  }
   (void)co_await fs_->close(world_.clock().now() + kCloseWait);  // only checkpoints promise anything
 }
 

@@ -58,7 +58,8 @@ class Site {
   World& world() const { return world_; }
   FileSystem& fs() const { return *fs_; }
   InodeId directory() const { return options_.directory; }
-  // With the directory and its path, so that another Site can find out if it was replaced.
+  // With the directory and its path, so that another Site can find out if it was replaced. After close(), also with
+  // the masters that have joined meanwhile.
   const SiteOptions& options() const { return options_; }
   std::string as_argument() const;
   // `cairn mirror VERB` for this directory, in quotes, for a message. `rest` must be quoted for a shell.

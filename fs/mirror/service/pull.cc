@@ -129,7 +129,6 @@ Task<Puller::Outcome> Puller::attempt() {
     co_await note_failure(nullptr, outcome);
     co_return outcome;
   }
-  site_options_ = (*site)->options();
   Outcome outcome = co_await follow(**site);
   if (outcome.result.failed_with(ErrorCode::kInvalid) && taken_at_) {
     const Result<SiteInfo> info = co_await (*site)->info();
@@ -137,6 +136,7 @@ Task<Puller::Outcome> Puller::attempt() {
   }
   if (!outcome.result) co_await note_failure(site->get(), outcome);
   co_await (*site)->close();
+  site_options_ = (*site)->options();
   co_return outcome;
 }
 

@@ -62,6 +62,7 @@ class Puller {
   // Succeeds when the mirror was promoted, or `stopper` is asked to stop. Fails only if trying again cannot help.
   Task<Result<void>> run();
   bool was_promoted() const { return last_ == Next::kPromoted; }
+  const SiteOptions& site_options() const { return site_options_; }  // as Site::options() after the last attempt
 
  private:
   enum class Next : uint8_t { kPromoted, kUpToDate, kAgainNow, kAgainLater, kGiveUp };

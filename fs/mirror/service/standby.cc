@@ -46,13 +46,14 @@ class Standby {
       if (!site && is_directory_gone(site.error())) co_return site.error();
       Result<void> done = site ? Result<void>() : site.error();
       if (site) {
-        site_options_ = (*site)->options();
         done = co_await wait_for_turn(**site);
         co_await (*site)->close();
+        site_options_ = (*site)->options();
       }
       if (done) {
         Puller puller(world_, site_options_, options_, stopper_);
         done = co_await puller.run();
+        site_options_ = puller.site_options();
         if (done) reason_.clear();
       }
       if (!done) {

@@ -298,6 +298,24 @@ TEST_F(Pull, TheMirrorOfAMirrorKeepsItsOwnInterval) {
   EXPECT_EQ(must(c.info()).states.size(), 5U);
 }
 
+TEST_F(Pull, AServiceFindsTheMasterThatHasReplacedItsFirstOne) {
+  SimSite c(simulator_, "c", {.spare_masters = 1});
+  must(c.start());
+  begin_pull(c, a_, {});
+  ASSERT_TRUE(run_until([this] { return !round_bytes_.empty(); }));
+  SimCluster& cluster = c.cluster();
+  cluster.administrator().spawn(cluster.add_master(1));
+  simulator_.run_for(15s);
+  cluster.administrator().spawn(cluster.remove_master(0));
+  simulator_.run_for(15s);
+  ASSERT_EQ(cluster.leading_master(), 1U);
+  SimSite::kill(cluster.master(0));
+  a_.wire().is_closed = true;
+  ASSERT_TRUE(run_until([this] { return !last_failure_.empty(); }));
+  round_bytes_.clear();
+  EXPECT_TRUE(run_until([this] { return !round_bytes_.empty(); }));
+}
+
 TEST_F(Pull, DemoteRefusesHardLinksToTheOutside) {
   must(a_.observe(a_.observer().link(write(a_, "shared", "one"), a_.outside(), "other")));
   EXPECT_THAT(message_of(demote_site(a_)), HasSubstr("shared"));
