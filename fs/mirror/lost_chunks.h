@@ -12,7 +12,7 @@ bool is_lost(const ChunkLocation& chunk);
 // The same for any chunk with bytes in [offset, end) of the file.
 Task<Result<bool>> has_lost_chunk(FileSystem& fs, InodeId file, uint64_t offset, uint64_t end);
 // Also counts copies and parts with a wrong checksum as lost, which a layout does not show. It asks the masters
-// about each chunk, so call it only after a read has failed.
+// about each chunk, so call it only after a failure.
 Task<Result<bool>> has_ruined_chunk(Site& site, InodeId file, uint64_t offset, uint64_t end);
 
 }  // namespace cairn::mirror

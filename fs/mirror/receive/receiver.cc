@@ -81,6 +81,7 @@ Task<Result<void>> Receiver::apply(Begin begin) {
   names_.emplace(site_, info_, cursor_, *work_);
   position_ = begin.position;
   if (reverts_) co_return Result<void>();
+  suspects_damage_ = info_.phase() == MirrorPhase::kReceiving || !begin.resent.empty();
   const MirrorState* base = info_.base();
   if (begin.base != (base != nullptr ? base->id : StateId()))
     co_return Error(ErrorCode::kConflict, "the stream does not begin at the mirror's newest state");
@@ -200,7 +201,10 @@ Task<Result<void>> Receiver::apply(Create create) {
 // Without this check, a write to a lost chunk fails only after a minute, with the same error as in an outage.
 Task<Result<void>> Receiver::check_not_lost(uint64_t offset, uint64_t end) {
   if (!file_has_old_data_ || end <= checked_to_) co_return Result<void>();
-  const Result<bool> is_lost = co_await has_lost_chunk(site_.fs(), file_->inode(), std::max(offset, checked_to_), end);
+  offset = std::max(offset, checked_to_);
+  Task<Result<bool>> question = suspects_damage_ ? has_ruined_chunk(site_, file_->inode(), offset, end)
+                                                 : has_lost_chunk(site_.fs(), file_->inode(), offset, end);
+  const Result<bool> is_lost = co_await std::move(question);
   if (!is_lost) co_return is_lost.error();
   checked_to_ = (end + kChunkSizeBytes - 1) / kChunkSizeBytes * kChunkSizeBytes;
   if (!*is_lost) co_return Result<void>();

@@ -64,6 +64,7 @@ class Receiver final : public RecordSink {
   std::optional<NameChanges> names_;
   std::string position_;
   bool has_unsynced_leaves_ = false;
+  bool suspects_damage_ = false;        // an attempt at this round has failed, or it replaces lost files
   std::vector<Directory> directories_;  // the open ones
   std::string path_;                    // of the last of them
   std::optional<FileReceiver> file_;

@@ -143,20 +143,36 @@ TEST_F(MirrorLimits, NoStateLacksWhatADeadWriterHasSynced) {
   EXPECT_EQ(must(b_.observe(read_tree(b_.observer(), b_.top()))).at("log"), "datadata");
 }
 
-TEST_F(MirrorLimits, AFileWhoseCopiesAreAllDamagedIsFetchedAgain) {
-  const std::string data = random_text(256 * kKiB, 1);  // a small chunk would not be in the log
-  write(a_, "file", data);
-  must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true})));
-  simulator_.run_for(15s);
-  for (size_t server = 0; server < b_.cluster().servers(); ++server) {
-    MemoryDisk& disk = b_.cluster().server(server).memory_disk();
-    for (const std::string& name : must(disk.list("/data/log"))) {
-      const std::string path = "/data/log/" + name;
-      std::string bytes(must(disk.file_size(path)), 0);
-      ASSERT_TRUE(disk.open(path, {}).value()->read(0, std::as_writable_bytes(std::span(bytes))));
-      if (const size_t at = bytes.find(data.substr(0, 32)); at != std::string::npos) must(disk.flip_byte(path, at));
+class DamagedAtTheMirror : public MirrorLimits {
+ protected:
+  void SetUp() override {
+    MirrorLimits::SetUp();
+    const std::string data = random_text(256 * kKiB, 1);  // a small chunk would not be in the log
+    write(a_, "file", data);
+    must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true})));
+    simulator_.run_for(15s);
+    for (size_t server = 0; server < b_.cluster().servers(); ++server) {
+      MemoryDisk& disk = b_.cluster().server(server).memory_disk();
+      for (const std::string& name : must(disk.list("/data/log"))) {
+        const std::string path = "/data/log/" + name;
+        std::string bytes(must(disk.file_size(path)), 0);
+        ASSERT_TRUE(disk.open(path, {}).value()->read(0, std::as_writable_bytes(std::span(bytes))));
+        if (const size_t at = bytes.find(data.substr(0, 32)); at != std::string::npos) must(disk.flip_byte(path, at));
+      }
     }
   }
+};
+
+TEST_F(DamagedAtTheMirror, AFileThatChangesIsSentInFull) {
+  write(a_, "file", "changed", 100'000);
+  const auto pull = [this] { return b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true})); };
+  EXPECT_FALSE(b_.observe(read_tree(b_.observer(), b_.top())));  // the masters learn of the damage
+  EXPECT_FALSE(pull());
+  must(pull());
+  EXPECT_EQ(difference(a_, b_), "");
+}
+
+TEST_F(DamagedAtTheMirror, VerificationFetchesTheFileAgain) {
   must(pull_once());
   ASSERT_EQ(record_of(b_).check.damaged, "file");
   expect_equal_after_a_round();
