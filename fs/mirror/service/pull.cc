@@ -215,6 +215,7 @@ Task<Puller::Outcome> Puller::pull_rounds(Site& site, Pipe& pipe) {
     if (is_enough || (options_.once && answer.is_idle)) {
       Outcome last = co_await exchange_settings(site, pipe, &*info);
       last.next = last.result ? Next::kUpToDate : Next::kGiveUp;
+      if (last.link_failed && next_source_ + 1 < options_.sources.size()) last.next = Next::kAgainLater;
       co_return last;
     }
     if (options_.once) continue;

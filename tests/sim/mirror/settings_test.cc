@@ -232,6 +232,14 @@ TEST_F(MirrorSettings, RoundsContinueIfTheSettingsNeverArrive) {
     wire.unread[1].clear();
     wire.is_closed = true;
   };
+  PullOptions two_sources{.with_settings = true, .once = true};
+  two_sources.sources.emplace_back([this] { return a_.connect(b_.pull_node()); });
+  const SimSite::Outcome second = begin_pull(b_, a_, two_sources);
+  ASSERT_TRUE(run_until([&] {
+    if (round_bytes_.size() < 2) hang_up_at_settings();
+    return second->has_value();
+  }));
+  must(b_.wait_for(second));
   for (const bool once : {true, false}) {
     round_bytes_.clear();
     const SimSite::Outcome pull = begin_pull(b_, a_, {.every_ms = 1000, .with_settings = true, .once = once});

@@ -65,6 +65,7 @@ class SimSite {
   static void kill(SimNode& node);
   Result<void> wait_for(const Outcome& outcome);
 
+  Result<std::unique_ptr<SourceLink>> connect(World& world);
   // The connection of the last `pull` to this site.
   Wire& wire() { return *wire_; }
   void set_reachable(bool reachable);
@@ -76,7 +77,6 @@ class SimSite {
   Task<Result<void>> run_standby(PullOptions options);
   Task<Result<void>> run_failback(PullOptions pull, FailbackOptions options);
   Task<void> run_serve(std::unique_ptr<WireEnd> pipe);
-  Result<std::unique_ptr<SourceLink>> connect(World& world);
 
   const std::string name_;
   SimCluster cluster_;
