@@ -40,9 +40,9 @@ Result<int> run_keep(const MirrorArguments& arguments) {
 
 Result<int> run_revert(const MirrorArguments& arguments) {
   const std::string& path = arguments.place.path;
-  if (arguments.empty != arguments.name.empty())
-    return complain("mirror revert: give either the name of a snapshot or --empty", kExitUsage);
   const std::string name = without_trailing_slashes(arguments.name).filename();
+  if (arguments.empty != name.empty())
+    return complain("mirror revert: give either the name of a snapshot or --empty", kExitUsage);
   const Result<std::string> kept = revert_mirror(arguments.place, name);
   if (!kept) return kept.error();
   print_line("{} is {}", path, arguments.empty ? "empty" : "back at " + name);

@@ -79,6 +79,13 @@ def receive_reads_whole_blocks_as_a_tape_demands(cluster):
     assert read(f"{mount}/copy/file") == read(f"{mount}/db/file")
 
 
+def mistyped_commands_only_complain(cluster):
+    mount, = start(cluster)
+    for words, status in (["serve", f"{mount}/missing"], 1), (["revert", mount, "/"], 2):
+        done = subprocess.run([CAIRN, "mirror", *words], input=b"", capture_output=True, timeout=PATIENCE, check=False)
+        assert (done.returncode, done.stdout) == (status, b""), done
+
+
 if __name__ == "__main__":
     main([nohup_protects_commands_from_a_logout, a_source_command_that_hangs_is_ended_with_its_children,
-          receive_reads_whole_blocks_as_a_tape_demands])
+          receive_reads_whole_blocks_as_a_tape_demands, mistyped_commands_only_complain])

@@ -270,6 +270,9 @@ Task<Result<void>> serve(Site& site, Pipe& pipe) {
 }
 
 Task<void> refuse_to_serve(World& world, Pipe& pipe, Error error) {
+  StreamReader reader(pipe);
+  const Result<bool> is_asked = co_await reader.open();
+  if (!is_asked.value_or(false)) co_return;
   StreamWriter writer(world, pipe);
   (void)co_await writer.put(Refusal{.message = reason_of(error)});
   co_await writer.stop();

@@ -9,7 +9,7 @@ namespace cairn::mirror {
 
 // Returns at the end of the input, or after an error, which it also sends.
 Task<Result<void>> serve(Site& site, Pipe& pipe);
-// Sends an error that has kept serve() from starting.
+// Sends an error that has kept serve() from starting, but only to `pull`: a person may be trying the command over ssh.
 Task<void> refuse_to_serve(World& world, Pipe& pipe, Error error);
 
 }  // namespace cairn::mirror
