@@ -98,9 +98,10 @@ Task<Result<void>> check_may_discard_round(Site& site, const SiteInfo* info, Pul
                               place_of(other), site.command("resync"), site.revert_command(nullptr)));
 }
 
-Error with_quota_advice(const Site& site, const SiteInfo& info, const Error& error) {
-  return {error.code, fmt::format("{}. Raise that quota. Or free space at the source, and then run {}",
-                                  reason_of(error), new_round_command(site, info))};
+Error with_space_advice(const Site& site, const SiteInfo& info, const Error& error) {
+  const char* const remedy = error.code == ErrorCode::kQuota ? "Raise that quota" : "Make room at the mirror";
+  return {error.code, fmt::format("{}. {}. Or free space at the source, and then run {}", reason_of(error), remedy,
+                                  new_round_command(site, info))};
 }
 
 }  // namespace
@@ -290,7 +291,8 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
   }
   co_await receiver.stop();
   if (resync) co_await resync->stop();
-  if (done.failed_with(ErrorCode::kQuota)) done = with_quota_advice(site, *info, done.error());
+  if (done.failed_with(ErrorCode::kQuota) || done.failed_with(ErrorCode::kNoSpace))
+    done = with_space_advice(site, *info, done.error());
   if (!done) answer.end = again_later(done.error());
   if (answer.end && !receiver.lost_path().empty())
     answer.end = note_lost_file(site, receiver.lost_path(), answer.end->result.error());

@@ -130,6 +130,7 @@ TEST_F(Pull, AFailoverWithinARoundNeedsNoSpace) {
     disk.set_capacity(space.total_bytes - space.free_bytes + 128 * kMiB);  // below a store's reserve
   }
   ASSERT_TRUE(run_until([this] { return !last_failure_.empty(); }));
+  EXPECT_THAT(last_failure_, HasSubstr("free space at the source, and then run 'cairn mirror revert"));
   SimSite::kill(b_.pull_node());
   must(promote_site(b_, true));
   EXPECT_EQ(first_difference(must(b_.picture(b_.top())), state), "");
