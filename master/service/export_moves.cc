@@ -126,8 +126,9 @@ Task<Result<ExportMoves::Effects>> ExportMoves::prepare(SessionId by, RenameOp r
   for (int round = 0; round < 2; ++round) {
     std::vector<Recalls::Holding> writers;
     for (const Effect& effect : *effects) {
-      if (!effect.tree || effect.session == by) continue;
+      if (!effect.tree) continue;
       std::vector<InodeId> held = co_await keep_within(leases_.exclusive_inodes_of(effect.session), effect.tree);
+      if (effect.session == by) std::erase(held, effect.tree);  // its answer could wait for this rename
       if (!held.empty()) writers.push_back({effect.session, std::move(held)});
     }
     if (writers.empty()) break;

@@ -403,6 +403,12 @@ def an_inner_export_keeps_its_rule(cluster):
     exports(cluster, "add", "/top/inner", "--client", "guest", "--root-squash")
     with fails(errno.EACCES):
         read(f"{top}/.snapshots/old/inner/secret")
+    mnt = cluster.mount()
+    os.chmod(f"{mnt}/top/inner", 0o777)
+    os.mkdir(f"{top}/job")
+    write(f"{top}/job/result")
+    os.rename(f"{top}/job", f"{top}/inner/job")  # where root may not write the file back
+    assert read(f"{mnt}/top/inner/job/result") == b"text"
     # Root is now two users. The trash must not look empty.
     assert "different users" in run([CAIRN, "trash", "list", top], check=False).stdout
     write(f"{top}/hers", uid=ALICE)
