@@ -118,6 +118,7 @@ Result<void> clear_place(Transaction& tx, InodeRecord& inode, uint64_t index, Ch
   tx.counters().allocated_bytes -= ref->allocated_bytes;
   keep_ref(tx, id, index, *ref);
   tx.erase(keys::ref(id, index));
+  chunk = tx.chunk(ref->chunk);  // a snapshot may just have got a reference
   if (!chunk) return {};
   if (chunk->refs == 1) {
     forget_chunk(tx, ref->chunk, *chunk);

@@ -229,6 +229,18 @@ TEST_F(Snapshots, ShowTheSameNumbersUnderTheSameNameButNeverThoseOfAnother) {
   EXPECT_EQ(take(names[0]), first);
 }
 
+TEST_F(Snapshots, KeepAChunkThatARescueReplaces) {
+  const InodeId live = written(d, "f");
+  const ChunkId old = first_chunk(live).id, found{machine().counters().next_chunk};
+  snapshot(d, "s");
+  ASSERT_TRUE(leader.command(BeginRestore{.taken_ns = 1, .first = 1ull << 40}));
+  ASSERT_TRUE(leader.command(AttachFound{.inode = live, .chunk = found, .length = 4096, .allocated_bytes = 4096}));
+  const AdoptReplicas::Item held{.chunk = found, .version = 1, .complete = 1, .verified = 1, .length = 4096};
+  ASSERT_TRUE(leader.command(AdoptReplicas{.server = ServerId{1}, .chunks = {held}}));
+  EXPECT_EQ(first_chunk(live).id, found);
+  EXPECT_TRUE(machine().chunk(old, ReadMode::kMayBlock));
+}
+
 TEST_F(Snapshots, OfAScheduleFailOneByOne) {
   const InodeId other = directory(kRootInode, "other"), unscheduled = directory(kRootInode, "unscheduled");
   for (InodeId top : {d, other})
