@@ -180,6 +180,8 @@ Result<void> fill(KvStore& store, Disk& disk, const ImportOptions& options, cons
 
 uint64_t first_number(RecoveryTime time, uint64_t per_ms, uint64_t known) {
   auto in = [per_ms](int64_t ns) { return static_cast<uint64_t>(std::max<int64_t>(ns, 0) / kMsNs) * per_ms; };
+  // No clock seems to be wrong. A margin would put this recovery ahead of a later one from another dump.
+  if (known < in(time.dumped_ns) && time.dumped_ns < time.now_ns) return in(time.now_ns);
   return std::max(in(time.now_ns), known + in(time.now_ns - time.dumped_ns + kClockBehindMaxNs));
 }
 

@@ -237,6 +237,14 @@ TEST(FirstNumber, GrowsWithTheTimeAlsoAfterAClockWasAhead) {
   }
 }
 
+TEST(FirstNumber, GrowsWithTheTimeWhicheverDumpIsRestored) {
+  constexpr int64_t kMinuteNs = 60'000'000'000;
+  const uint64_t first = first_number({kWall + kMinuteNs, kWall}, kTermsPerMs, 5);
+  const uint64_t second = first_number({kWall + 3 * kMinuteNs, kWall + 2 * kMinuteNs}, kTermsPerMs, first + 1);
+  EXPECT_GT(second, first + 1);
+  EXPECT_GT(first_number({kWall + 4 * kMinuteNs, kWall}, kTermsPerMs, 5), second);
+}
+
 TEST_F(ImportTest, AClockThatIsDaysBehindTheDumpIsRefused) {
   ImportOptions wrong = options();
   wrong.wall_ns = 0;
