@@ -225,7 +225,9 @@ void LeaderFinder::heard(Master& master, const MasterStatusReply& status) {
 Task<void> LeaderFinder::ask_status(Master& master) {
   if (master.asking) co_return;
   master.asking = true;
-  RpcClient::CallOptions options{.deadline = world_.clock().now() + kStatusDeadline};
+  // A master that has missed the short deadline may only be slow or far away, and must still be found.
+  const Duration limit = master.trouble.empty() || leader_ == &master ? kStatusDeadline : kMasterAttempt;
+  RpcClient::CallOptions options{.deadline = world_.clock().now() + limit};
   auto answer = co_await typed_call(master.client, MasterStatusRequest{}, options);
   master.asking = false;
   if (tasks_.stop_requested()) co_return;

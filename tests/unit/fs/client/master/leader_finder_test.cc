@@ -22,17 +22,25 @@ struct Script {
   std::vector<uint64_t> asked;
   size_t status_asked = 0;
   uint32_t probe_ms = 0;
+  Duration status_delay{};
 };
 
 struct FakeMaster {
   FakeMaster(World& world, Script& script_in, const std::string& name)
-      : script(script_in), executor(&world.executor()), rpc(world, {.hello = {.cluster = kCluster, .program = name}}) {
+      : script(script_in),
+        executor(&world.executor()),
+        clock(&world.clock()),
+        rpc(world, {.hello = {.cluster = kCluster, .program = name}}) {
     add_handler(rpc, this, &FakeMaster::status);
     add_handler(rpc, this, &FakeMaster::work);
     EXPECT_TRUE(rpc.listen(*parse_address(name + ":9400")));
   }
   Task<Result<MasterStatusReply>> status(MasterStatusRequest, RpcRequest) {
     ++script.status_asked;
+    if (script.status_delay > 0ms) {
+      Condition never(*executor);
+      (void)co_await never.wait_until(*clock, clock->now() + script.status_delay);
+    }
     MasterStatusReply reply;
     reply.cluster = kCluster;
     reply.leading = script.leading;
@@ -59,6 +67,7 @@ struct FakeMaster {
   }
   Script& script;
   Executor* executor;
+  Clock* clock;
   RpcServer rpc;
 };
 
@@ -221,6 +230,14 @@ TEST_F(LeaderFinderTest, AMasterThatHangsCostsAnElection) {
   sim_.run_for(3s);
   EXPECT_EQ(ask(3), 4u);
   EXPECT_THAT(script("m0").asked, testing::Not(testing::Contains(3u)));
+}
+
+TEST_F(LeaderFinderTest, ASlowLeaderIsFound) {
+  elect("m1", 3);
+  script("m1").status_delay = 800ms;
+  node("m0").crash(Crash::kProcess);
+  begin({"m0", "m1"});
+  EXPECT_EQ(ask(1), 3u);
 }
 
 TEST_F(LeaderFinderTest, ALeaderThatIsCutOffFromTheOthersIsLeft) {
