@@ -289,6 +289,9 @@ Task<Result<void>> Rescue::find_dump() {
       ++result_.dumps_passed_over;
       continue;
     }
+    // Backups without a readable header come last, but may be newer.
+    for (const auto& [other_term, other_index, other] : newest_first)
+      result_.dumps_passed_over += term != 0 && other_term == 0 && other > inode ? 1 : 0;
     std::vector<const DumpParts*> later;
     for (const InodeId log : logs) {
       if (log.value - kKeptDumpInodeBase > index) later.push_back(&found[log]);

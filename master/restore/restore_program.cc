@@ -65,7 +65,10 @@ void print_chunks(const std::vector<FoundChunk>& chunks, std::string_view what) 
 
 void print_newer_data(const RescueResult& rescued) {
   if (rescued.dumps_passed_over > 0)
-    fmt::print("{} newer metadata backups were incomplete\n", rescued.dumps_passed_over);
+    fmt::print(
+        "{} newer metadata backups were incomplete or damaged. If you have left out a chunkserver, rescue again with "
+        "it.\n",
+        rescued.dumps_passed_over);
   if (rescued.logs.logs > 0) fmt::print("Applied {} backups of the log to the last dump\n", rescued.logs.logs);
   if (rescued.logs.missed_ns != 0) {
     fmt::print(
