@@ -176,6 +176,13 @@ Task<Result<void>> ask_as_master(RealWorld& world, std::vector<Address> masters,
   co_return reply ? Result<void>() : reply.error();
 }
 
+Task<Result<SeenGroup>> look_as_master(RealWorld& world, std::vector<Address> masters) {
+  Result<std::shared_ptr<Credentials>> used = use_tls(world, client_tls_settings(), PeerRole::kMaster, {});
+  if (!used) co_return used.error();
+  SeenGroup group = co_await look_at_masters(world, std::move(masters));
+  co_return group;
+}
+
 // Waits until a master leads and the one at `own` answers. Returns whether that one is a voter.
 Task<Result<bool>> wait_for_group(RealWorld& world, std::vector<Address> masters, Address own) {
   Result<std::shared_ptr<Credentials>> used = use_tls(world, client_tls_settings(), PeerRole::kMaster, {});
@@ -343,6 +350,9 @@ Result<bool> Join::must_create_cluster(const Address& own, const std::vector<Add
   const bool answered = !others.empty() && run_on_loop(ask_as_master<MasterStatusRequest>, others,
                                                        MasterStatusRequest{}, kAskLimit, kMasterAttempt);
   if (answered) return false;
+  const Result<SeenGroup> group = run_on_loop(look_as_master, others);
+  if (!group) return group.error();
+  if (const Result<void> alone = check_no_cluster(*group); !alone) return alone.error();
   if (options_.existing) {
     return Error(
         ErrorCode::kUnavailable,

@@ -96,6 +96,21 @@ bool master_is_prepared(const ConfigFile& config) {
   return std::filesystem::exists(config.text("master.folder") + "/identity", ignored);
 }
 
+Result<void> check_no_cluster(const SeenGroup& others) {
+  if (others.no_access) {
+    return Error(ErrorCode::kUnauthorized,
+                 "another master runs, but the connection was refused (" + others.no_access->context +
+                     "): check this machine's clock, or give 'cairn join --force' a new token");
+  }
+  for (const SeenMaster& master : others.masters) {
+    if (!master.says || master.says->members.empty()) continue;
+    return Error(ErrorCode::kUnavailable, "the master " + master.address +
+                                              " has this cluster's data, but no leader answers: start the other "
+                                              "masters, and join again. If they are lost, see recovery.md");
+  }
+  return {};
+}
+
 std::string configured_address(const ConfigFile& config, const std::string& section) {
   const std::string advertised = config.text(section + ".advertise");
   return advertised.empty() ? config.text(section + ".listen") : advertised;

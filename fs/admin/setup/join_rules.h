@@ -8,6 +8,7 @@
 
 #include "common/base/result.h"
 #include "common/runtime/clock.h"
+#include "fs/admin/cluster/master_group.h"
 #include "fs/admin/setup/config_file.h"
 #include "fs/admin/setup/join_token.h"
 
@@ -41,6 +42,8 @@ Result<void> configure_master(ConfigFile& config, const std::string& address);
 std::string configured_address(const ConfigFile& config, const std::string& section);
 // Whether the master's directory belongs to a cluster.
 bool master_is_prepared(const ConfigFile& config);
+// For a master without data that has found no leader. An error if the `others` show that a cluster may exist.
+Result<void> check_no_cluster(const SeenGroup& others);
 
 // Changes of an existing configuration need `force`, and a server that is stopped: only the administrator can know
 // when it may restart. `unit`: the server's systemd unit.

@@ -132,6 +132,19 @@ TEST_F(JoinRules, AMasterWithDataKeepsItsAddress) {
   EXPECT_TRUE(configure_master(file, "10.0.0.3:9400").failed_with(ErrorCode::kNotEmpty));
 }
 
+TEST_F(JoinRules, AMasterThatRefusesOrHasNoLeaderPreventsASecondCluster) {
+  SeenGroup others;
+  SeenMaster& master = others.masters.emplace_back();
+  EXPECT_TRUE(check_no_cluster(others));
+  others.no_access = Error(ErrorCode::kUnauthorized, "revoked");
+  EXPECT_FALSE(check_no_cluster(others));
+  others.no_access.reset();
+  master.says.emplace();
+  EXPECT_TRUE(check_no_cluster(others)) << "it only waits to be added";
+  master.says->members.emplace_back();
+  EXPECT_FALSE(check_no_cluster(others));
+}
+
 TEST_F(JoinRules, TheOptionsOfMountsStay) {
   EXPECT_EQ(with_mount_masters("", {"a:1"}), "CAIRN_MASTERS=a:1\n");
   EXPECT_EQ(with_mount_masters("CAIRN_MOUNT_OPTIONS=ro", {"a:1"}), "CAIRN_MOUNT_OPTIONS=ro\nCAIRN_MASTERS=a:1\n");
