@@ -56,7 +56,12 @@ Result<std::string> own_address(const std::vector<Address>& masters) {
           ::getsockname(fd, reinterpret_cast<sockaddr*>(&own), &size) == 0 &&
           ::getnameinfo(reinterpret_cast<sockaddr*>(&own), size, text, sizeof text, nullptr, 0, NI_NUMERICHOST) == 0;
       if (fd >= 0) ::close(fd);
-      if (known) return own.ss_family == AF_INET6 ? "[" + std::string(text) + "]" : std::string(text);
+      if (!known) continue;
+      const std::string host = own.ss_family == AF_INET6 ? "[" + std::string(text) + "]" : std::string(text);
+      // Debian's /etc/hosts maps the machine's own name to a loopback address. Other machines need the name.
+      const bool is_own_name =
+          is_loopback_address(fmt::format("{}:{}", host, master.port)) && !is_loopback_address(to_text({master}));
+      return is_own_name ? master.host_or_path : host;
     }
   }
   return Error(ErrorCode::kNotFound,
@@ -362,7 +367,7 @@ Result<bool> Join::must_create_cluster(const Address& own, const std::vector<Add
   }
   if (own != masters_.front()) {
     return Error(ErrorCode::kUnavailable, "no master answers at " + to_text(others) + ": run 'cairn join' on " +
-                                              to_text({masters_.front()}) + " first, which creates the cluster");
+                                              to_text({masters_.front()}) + " first, which creates the cluster. If that is this machine, add --address " + to_text({masters_.front()}));
   }
   if (!had_data) return true;
   return Error(ErrorCode::kUnavailable,

@@ -111,6 +111,13 @@ Result<void> check_no_cluster(const SeenGroup& others) {
   return {};
 }
 
+bool is_loopback_address(const std::string& text) {
+  const Result<Address> address = parse_address(text);
+  if (!address) return false;
+  const std::string& host = address->host_or_path;
+  return host.starts_with("127.") || host == "::1" || host == "localhost";
+}
+
 std::string configured_address(const ConfigFile& config, const std::string& section) {
   const std::string advertised = config.text(section + ".advertise");
   return advertised.empty() ? config.text(section + ".listen") : advertised;

@@ -38,6 +38,8 @@ struct WantedChunkserver {
 Result<void> configure_chunkserver(ConfigFile& config, const WantedChunkserver& wanted);
 // `address`: empty keeps it. kNotEmpty if a master that has data would get another address.
 Result<void> configure_master(ConfigFile& config, const std::string& address);
+// Whether only this machine can reach HOST:PORT. Resolves no names.
+bool is_loopback_address(const std::string& text);
 // The address that others use. `section`: "master" or "chunkserver".
 std::string configured_address(const ConfigFile& config, const std::string& section);
 // Whether the master's directory belongs to a cluster.
