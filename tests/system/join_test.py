@@ -126,13 +126,27 @@ def without_a_disk_the_directory_is_named(c):
     assert "/var/lib/cairn/chunks, on the system disk" in s2.run("cairn join --force /root/token 2>&1")
 
 
+def one_machine_with_a_host_name_is_a_cluster(c):
+    s2 = c.hosts["s2"]
+    s2.run("systemctl disable --now cairn-chunkserver; rm /etc/cairn/*.toml /etc/cairn/tls/*")
+    s2.write("/etc/cairn/master.toml", c.manual.block("default_goal = 1 "))
+    output = s2.run("""
+      echo 127.0.1.1 alone >>/etc/hosts; mkdir /disk3
+      cairn cluster init ca --master alone:9400
+      cairn cluster token ca --role master | cairn join
+      cairn cluster token ca --role chunkserver | cairn join --disk /disk3
+      cairn cluster token ca --role client | cairn join --mount /mnt/cairn
+      seq 100000 >/mnt/cairn/file; cairn sync""")
+    assert "chunkserver alone:9410" in output, output
+
+
 def main():
     folder = tempfile.mkdtemp(prefix="join-test-", dir=BUILD)
     cluster = Cluster(folder)
     try:
         for step in (one_command_a_machine, the_same_join_changes_nothing, a_mountpoint_may_have_any_name, wrong_words_are_refused,
                      data_in_hidden_places_is_refused_by_both, the_index_of_a_hard_disk_goes_to_flash,
-                     without_a_disk_the_directory_is_named):
+                     without_a_disk_the_directory_is_named, one_machine_with_a_host_name_is_a_cluster):
             step(cluster)
             print(f"ok      {step.__name__}", flush=True)
     except NotHere as missing:

@@ -8,14 +8,14 @@
 
 namespace cairn {
 
-Result<ConfigFile> ConfigFile::load(const std::string& path, const std::string& heading) {
+Result<ConfigFile> ConfigFile::load(const std::string& path, const std::string& heading, const std::string& required) {
   Result<std::string> text = read_if_exists(path);
   if (!text) return text.error();
   Result<TomlKeys> keys = read_toml_keys(*text, path);
   if (!keys) return keys.error();
   ConfigFile file;
   file.path_ = path;
-  file.is_new_ = keys->empty();
+  file.is_new_ = required.empty() ? keys->empty() : !keys->contains(required);
   file.edited_ = text->empty() ? heading : *text;
   file.loaded_ = std::move(*text);
   file.keys_ = std::move(*keys);

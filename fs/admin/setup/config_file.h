@@ -13,7 +13,8 @@ namespace cairn {
 class ConfigFile {
  public:
   // A file that does not exist or has no keys is new, and begins with `heading`.
-  static Result<ConfigFile> load(const std::string& path, const std::string& heading);
+  // A file without the key `required` counts as new, because no server can have used it.
+  static Result<ConfigFile> load(const std::string& path, const std::string& heading, const std::string& required = "");
 
   const std::string& path() const { return path_; }
   bool is_new() const { return is_new_; }

@@ -69,9 +69,8 @@ Result<std::string> own_address(const std::vector<Address>& masters) {
 }
 
 // Adds the default port if --address has none. Empty: the configuration keeps its address.
-Result<std::string> address_here(const JoinOptions& options, const ConfigFile& config,
-                                 const std::vector<Address>& masters, uint16_t port) {
-  if (options.address.empty() && !config.is_new()) return std::string();
+Result<std::string> address_here(const JoinOptions& options, bool has_address, const std::vector<Address>& masters, uint16_t port) {
+  if (options.address.empty() && has_address) return std::string();
   if (parse_address(options.address)) return options.address;
   Result<std::string> host = options.address.empty() ? own_address(masters) : options.address;
   if (!host) return host;
@@ -261,7 +260,7 @@ class Join {
 
 Result<ConfigFile> Join::load_config(const std::string& role) {
   return ConfigFile::load(fmt::format("{}/{}.toml", kConfigFolder, role),
-                          fmt::format("# Made by cairn join. Every key: /usr/share/doc/cairn/config/{}.toml\n", role));
+                          fmt::format("# Made by cairn join. Every key: /usr/share/doc/cairn/config/{}.toml\n", role), role == "master" ? "master.folder" : "");
 }
 
 Result<void> Join::install_certificate() {
@@ -292,7 +291,7 @@ Result<void> Join::start(const SystemdUnit& unit, const std::string& config_path
 }
 
 Result<WantedChunkserver> Join::wanted_chunkserver(const ConfigFile& config) const {
-  const Result<std::string> address = address_here(options_, config, masters_, kChunkserverPort);
+  const Result<std::string> address = address_here(options_, !config.is_new(), masters_, kChunkserverPort);
   if (!address) return address.error();
   WantedChunkserver wanted{.address = *address, .domain = options_.domain, .labels = united({}, options_.labels)};
   for (const std::string& disk : options_.disks) {
@@ -379,7 +378,7 @@ Result<bool> Join::must_create_cluster(const Address& own, const std::vector<Add
 Result<std::string> Join::as_master() {
   Result<ConfigFile> config = load_config("master");
   if (!config) return config.error();
-  const Result<std::string> wanted = address_here(options_, *config, masters_, kMasterPort);
+  const Result<std::string> wanted = address_here(options_, !configured_address(*config, "master").empty(), masters_, kMasterPort);
   if (!wanted) return wanted.error();
   const SystemdUnit unit("cairn-master");
   Result<void> done = configure_master(*config, *wanted);

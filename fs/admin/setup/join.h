@@ -1,5 +1,5 @@
 // Adds this machine to a cluster. Installs the certificate, writes the configuration, creates directories, starts the
-// systemd unit, and waits until the server works (by hand: docs/install.md). Blocking; root only.
+// systemd unit, and waits until the server works (by hand: docs/by-hand.md). Blocking; root only.
 #pragma once
 
 #include <string>

@@ -42,7 +42,7 @@ Result<void> check_authority(const JoinToken& token, const std::string& config_f
   }
   if (force) return {};
   return Error(ErrorCode::kExists,
-               path + " belongs to another cluster, which this machine may still use; --force replaces it");
+               path + " belongs to another cluster, which this machine may still use; 'cairn join --force' replaces it");
 }
 
 // False also for a directory that is missing, because its disk may not be mounted.
@@ -56,7 +56,7 @@ void set_address(ConfigFile& config, const std::string& section, const std::stri
   const char* all_addresses = address.starts_with('[') ? "[::]" : "0.0.0.0";
   config.set_text(section + ".listen", fmt::format("{}:{}", all_addresses, parse_address(address)->port));
   config.set_text(section + ".advertise", address);
-  if (config.is_new()) config.set_text(section + ".http", fmt::format("127.0.0.1:{}", http_port));
+  if (config.is_new() && config.list(section + ".http").empty()) config.set_text(section + ".http", fmt::format("127.0.0.1:{}", http_port));
 }
 
 }  // namespace
@@ -78,7 +78,7 @@ Result<CertificateChoice> choose_certificate(const JoinToken& token, const std::
           .note = fmt::format("keeping {}, which is valid until {}; {}", file, date_of(own->not_after),
                               expired    ? "the token has expired"
                               : outdated ? "the token is older"
-                                         : "--force installs the token's certificate")};
+                                         : "'cairn join --force' installs the token's certificate")};
     }
   }
   if (expired) {
@@ -87,7 +87,7 @@ Result<CertificateChoice> choose_certificate(const JoinToken& token, const std::
   }
   const Result<void> trusted = check_authority(token, config_folder, force);
   if (!trusted) return trusted.error();
-  if (own && !force) return Error(ErrorCode::kExists, file + " has another name than the token; --force replaces it");
+  if (own && !force) return Error(ErrorCode::kExists, file + " has another name than the token; 'cairn join --force' replaces it");
   return CertificateChoice{.install = true, .note = {}};
 }
 
@@ -161,6 +161,12 @@ Result<void> configure_master(ConfigFile& config, const std::string& address) {
   }
   if (config.is_new()) config.set_text("master.folder", std::string(kServerDataFolder) + "/master");
   set_address(config, "master", address, kMasterPort + 1);
+  const std::string listen = config.text("master.listen");
+  const std::string advertised = config.text("master.advertise");
+  const bool listens_locally = listen.empty() || is_loopback_address(listen);
+  if (listens_locally && !advertised.empty() && !is_loopback_address(advertised) && !master_is_prepared(config)) {
+    return Error(ErrorCode::kInvalid, fmt::format("the master would listen only on loopback: set master.listen to \"{}\" in {}", advertised, config.path()));
+  }
   return {};
 }
 
@@ -169,7 +175,7 @@ Result<void> check_changes(const ConfigFile& config, const std::string& unit, bo
   const std::string stop =
       running ? "run 'systemctl stop " + unit + "' when 'cairn ok-to-stop' allows it, then " : "to do that, ";
   return Error(running ? ErrorCode::kBusy : ErrorCode::kExists,
-               fmt::format("this would change {} in {}; {}repeat this command with --force",
+               fmt::format("this would change {} in {}; {}repeat 'cairn join' with --force",
                            fmt::join(config.changes(), ", and "), config.path(), stop));
 }
 

@@ -145,6 +145,22 @@ TEST_F(JoinRules, AMasterThatRefusesOrHasNoLeaderPreventsASecondCluster) {
   EXPECT_FALSE(check_no_cluster(others));
 }
 
+TEST_F(JoinRules, AMasterConfigurationWithoutADirectoryIsCompleted) {
+  put("/master.toml", "[master]\nhttp = '0.0.0.0:9401'\n[cluster]\ndefault_goal = 1\n");
+  ConfigFile file = *ConfigFile::load(folder_ + "/master.toml", "", "master.folder");
+  ASSERT_TRUE(configure_master(file, "10.0.0.1:9400"));
+  EXPECT_TRUE(check_changes(file, "cairn-master", false, false));
+  EXPECT_EQ(file.text("master.folder"), "/var/lib/cairn/master");
+  EXPECT_EQ(file.text("master.http"), "0.0.0.0:9401");
+}
+
+TEST_F(JoinRules, ANewMasterMustListenForOtherMachines) {
+  for (const std::string listen : {"", "\nlisten = '127.0.0.1:9400'"}) {
+    ConfigFile file = config("[master]\nadvertise = '10.0.0.1:9400'\nfolder = " + toml_text(folder_) + listen);
+    EXPECT_TRUE(configure_master(file, "").failed_with(ErrorCode::kInvalid));
+  }
+}
+
 TEST_F(JoinRules, TheOptionsOfMountsStay) {
   EXPECT_EQ(with_mount_masters("", {"a:1"}), "CAIRN_MASTERS=a:1\n");
   EXPECT_EQ(with_mount_masters("CAIRN_MOUNT_OPTIONS=ro", {"a:1"}), "CAIRN_MOUNT_OPTIONS=ro\nCAIRN_MASTERS=a:1\n");
