@@ -119,6 +119,13 @@ def the_index_of_a_hard_disk_goes_to_flash(c):
     s3.run("test -e /ssd/cairn-index/*/kv/CURRENT && test ! -e /disk1/cairn/kv")
 
 
+def a_reinstalled_machine_keeps_its_disks(c):
+    s2 = c.hosts["s2"]
+    s2.write("/root/token", token(c.hosts["desk"], "chunkserver"))
+    s2.run("systemctl stop cairn-chunkserver; rm /etc/cairn/chunkserver.toml; chown -R 777:777 /disk[12]/cairn")
+    assert "is up" in s2.run("cairn join --force /root/token --disk /disk1 --disk /disk2=flash")
+
+
 def without_a_disk_the_directory_is_named(c):
     s2 = c.hosts["s2"]
     s2.write("/root/token", token(c.hosts["desk"], "chunkserver"))
@@ -145,7 +152,7 @@ def main():
     cluster = Cluster(folder)
     try:
         for step in (one_command_a_machine, the_same_join_changes_nothing, a_mountpoint_may_have_any_name, wrong_words_are_refused,
-                     data_in_hidden_places_is_refused_by_both, the_index_of_a_hard_disk_goes_to_flash,
+                     data_in_hidden_places_is_refused_by_both, the_index_of_a_hard_disk_goes_to_flash, a_reinstalled_machine_keeps_its_disks,
                      without_a_disk_the_directory_is_named, one_machine_with_a_host_name_is_a_cluster):
             step(cluster)
             print(f"ok      {step.__name__}", flush=True)

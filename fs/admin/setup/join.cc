@@ -17,6 +17,7 @@
 #include "common/http/http_client.h"
 #include "common/runtime/boot_clock.h"
 #include "common/runtime/data_place.h"
+#include "common/runtime/folder_owner.h"
 #include "common/runtime/task_group.h"
 #include "fs/admin/cluster/ask_masters.h"
 #include "fs/admin/cluster/master_group.h"
@@ -104,6 +105,12 @@ Result<void> give_to_servers(const std::string& folder) {
                                        ": the user 'cairn' cannot write there. Check the modes of the directories "
                                        "above it: namei -m " +
                                        folder);
+}
+
+// For a server's directory on a disk that has outlived its system, where the user `cairn` may have had another id.
+Result<void> give_with_files(const std::string& folder) {
+  const Result<void> given = give_to_servers(folder);
+  return given ? FolderOwner(folder).give() : given;
 }
 
 // An error if the chunkserver's unit, with the administrator's changes, hides the directory from the chunkserver.
@@ -311,7 +318,8 @@ Result<WantedChunkserver> Join::wanted_chunkserver(const ConfigFile& config) con
 }
 
 Result<void> Join::make_directory(const std::string& folder) const {
-  const Result<void> made = give_to_servers(folder);
+  const bool has_data = ::access((folder + "/IDENTITY").c_str(), F_OK) == 0;
+  const Result<void> made = has_data ? give_with_files(folder) : give_to_servers(folder);
   if (!made || !is_on_system_disk(folder)) return made;
   if (options_.disks.empty()) {
     report_.warning("data will be stored in " + folder +
@@ -338,7 +346,7 @@ Result<std::string> Join::as_chunkserver() {
   for (const std::string& folder : wanted->directories) {
     if (done && std::ranges::find(used, folder) == used.end()) done = make_directory(folder);
   }
-  if (done && has_new_index) done = give_to_servers(wanted->index);
+  if (done && has_new_index) done = give_with_files(wanted->index);
   if (done) done = save(*config);
   if (done) done = install_certificate();
   if (done) done = start(unit, config->path());
@@ -398,6 +406,7 @@ Result<std::string> Join::as_master() {
   const Result<bool> creates = prepared ? Result<bool>(false) : must_create_cluster(*own, others, had_data);
   if (!creates) return creates.error();
   if (config->is_new()) done = give_to_servers(kServerDataFolder);
+  if (done && config->is_new() && prepared) done = give_with_files(config->text("master.folder"));
   if (done) done = save(*config);
   if (done && (!prepared || !unit.has_process())) {  // also completes an interrupted preparation
     changed_ = true;
