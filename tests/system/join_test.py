@@ -145,6 +145,8 @@ def one_machine_with_a_host_name_is_a_cluster(c):
       cairn cluster token ca --role client | cairn join --mount /mnt/cairn
       seq 100000 >/mnt/cairn/file; cairn sync""")
     assert "chunkserver alone:9410" in output, output
+    inside = s2.attempt("cairn cluster token ca --role chunkserver | cairn join --force --disk /disk3 --disk /mnt")
+    assert "on a mount of Cairn" in inside[1], inside
 
 
 def main():

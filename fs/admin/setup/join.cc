@@ -134,6 +134,8 @@ Result<void> check_new_directory(const std::string& folder) {
   const stdfs::path disk = stdfs::path(folder).parent_path();
   if (!stdfs::is_directory(disk, ignored))
     return Error(ErrorCode::kNotFound, disk.string() + " is not a directory: create it, and mount the disk there");
+  if (filesystem_of(folder) == "fuse.cairn")
+    return Error(ErrorCode::kInvalid, folder + " is on a mount of Cairn: mount the disk or the cluster elsewhere");
   Result<void> fits = check_disk_is_mounted(folder);
   if (fits) fits = check_data_place(folder);
   return fits ? check_visible(folder) : fits;
@@ -435,7 +437,11 @@ Result<std::string> Join::as_client() {
   const bool has_masters = ("\n" + *before).contains("\nCAIRN_MASTERS=");
   const std::string text = with_mount_masters(*before, addresses_in(to_text(masters_)));
   Result<void> done;
-  if (mounts && text != *before && (install_ || !has_masters)) {
+  for (const char* role : {"master", "chunkserver"}) {
+    const Result<ConfigFile> server = load_config(role);
+    if (done && mounts && server) done = check_hides_no_data(options_.mountpoint, *server);
+  }
+  if (done && mounts && text != *before && (install_ || !has_masters)) {
     changed_ = true;
     done = write_file(path, text, 0644, true);
   }

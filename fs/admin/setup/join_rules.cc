@@ -179,6 +179,19 @@ Result<void> check_changes(const ConfigFile& config, const std::string& unit, bo
                            fmt::join(config.changes(), ", and "), config.path(), stop));
 }
 
+Result<void> check_hides_no_data(const std::string& mountpoint, const ConfigFile& server) {
+  const auto with_slash = [](const std::string& path) {
+    return (std::filesystem::absolute(path) / "").lexically_normal().string();
+  };
+  for (const char* key : {"master.folder", "store.directories", "store.index"}) {
+    for (const std::string& folder : server.list(key)) {
+      if (folder.empty() || !with_slash(folder).starts_with(with_slash(mountpoint))) continue;
+      return Error(ErrorCode::kInvalid, fmt::format("a mount on {} would hide the data in {} ({}): choose another mountpoint", mountpoint, folder, server.path()));
+    }
+  }
+  return {};
+}
+
 std::string with_mount_masters(const std::string& text, const std::vector<std::string>& masters) {
   constexpr std::string_view kKey = "\nCAIRN_MASTERS=";
   std::string lines = "\n" + text;

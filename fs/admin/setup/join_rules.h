@@ -51,6 +51,8 @@ Result<void> check_no_cluster(const SeenGroup& others);
 // when it may restart. `unit`: the server's systemd unit.
 Result<void> check_changes(const ConfigFile& config, const std::string& unit, bool force, bool running);
 
+// An error if a mount on `mountpoint` would hide a directory of this master or chunkserver.
+Result<void> check_hides_no_data(const std::string& mountpoint, const ConfigFile& server);
 // The text of mount.conf with these masters added to CAIRN_MASTERS. Its other lines stay.
 std::string with_mount_masters(const std::string& text, const std::vector<std::string>& masters);
 

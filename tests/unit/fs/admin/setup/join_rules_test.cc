@@ -161,6 +161,13 @@ TEST_F(JoinRules, ANewMasterMustListenForOtherMachines) {
   }
 }
 
+TEST_F(JoinRules, AMountMustNotHideAServersData) {
+  const ConfigFile file = config("[store]\ndirectories = ['/mnt/cairn']\nindex = ''\n");
+  for (const char* place : {"/mnt/cairn", "/mnt/cairn/", "/mnt", "/"})
+    EXPECT_FALSE(check_hides_no_data(place, file)) << place;
+  EXPECT_TRUE(check_hides_no_data("/mnt/c", file));
+}
+
 TEST_F(JoinRules, TheOptionsOfMountsStay) {
   EXPECT_EQ(with_mount_masters("", {"a:1"}), "CAIRN_MASTERS=a:1\n");
   EXPECT_EQ(with_mount_masters("CAIRN_MOUNT_OPTIONS=ro", {"a:1"}), "CAIRN_MOUNT_OPTIONS=ro\nCAIRN_MASTERS=a:1\n");
