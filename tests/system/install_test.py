@@ -111,6 +111,7 @@ def the_mount_unit_lets_the_boot_continue_and_stops_before_all_servers(cluster):
     assert "cairn-servers.target" in values("mount@", "After")
     for server in ("master", "chunkserver", "chunkserver@"):
         assert "cairn-servers.target" in values(server, "Wants") and "cairn-servers.target" in values(server, "Before"), server
+        assert values(server, "JobRunningTimeoutSec") != [""], "a hanging disk would block mounts and logins"
         assert values(server, "StateDirectory") == [""], "a late disk would keep the server from ever starting"
 
 
