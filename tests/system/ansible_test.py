@@ -131,10 +131,13 @@ def a_cluster_is_created_and_grows():
 
         assert "correct cairn_authority" in control.play("--limit node4 -e cairn_authority=~/typo", check=False)
         assert not (control.home / "typo").exists()
+        control.run("cairn cluster init other")
+        assert "another cluster" in control.play("--limit node4 -e cairn_authority=~/other", check=False)
         assert "--force" in control.play("--limit node4 -e cairn_domain=rack-3", check=False), "a change is not ignored"
         for name in FIRST:
             hosts[name].run("systemctl disable --now cairn-master")
         hosts["node1"].run("rm -r /etc/cairn/tls/* /etc/cairn/master.toml /var/lib/cairn/master")
+        assert "without --limit" in control.play("--limit node1 -e cairn_authority=~/typo", check=False)
         assert "recovery.md" in control.play("--limit node1", check=False)
         hosts["node1"].run("test ! -e /var/lib/cairn/master")
 

@@ -48,6 +48,31 @@
     that: joined == [] or (authority ~ '/ca.crt') is file
     fail_msg: "This machine belongs to a cluster, but {{ authority }} has no certificate authority: correct cairn_authority."
 
+- name: Refuse to create an authority without asking all masters
+  ansible.builtin.assert:
+    quiet: true
+    that: groups.cairn_masters is subset(ansible_play_hosts) or (authority ~ '/ca.crt') is file
+    fail_msg: >-
+      {{ authority }} has no certificate authority: correct cairn_authority. To create a new cluster, run without --limit.
+
+- name: Compare the authorities
+  when: "'ca' in joined"
+  block:
+    - name: Read this machine's authority
+      ansible.builtin.slurp:
+        src: /etc/cairn/tls/ca.crt
+      register: trusted
+
+    # While the authority is being replaced, one side has both.
+    - name: Refuse the authority of another cluster
+      ansible.builtin.assert:
+        quiet: true
+        that: ours in theirs or theirs in ours
+        fail_msg: "This machine belongs to another cluster than {{ authority }}: correct cairn_authority."
+      vars:
+        ours: "{{ lookup('file', authority ~ '/ca.crt') }}"
+        theirs: "{{ trusted.content | b64decode | trim }}"
+
 - name: Prepare the control machine
   delegate_to: localhost
   vars: {ansible_become: false}
