@@ -136,7 +136,7 @@ def without_a_disk_the_directory_is_named(c):
 def one_machine_with_a_host_name_is_a_cluster(c):
     s2 = c.hosts["s2"]
     s2.run("systemctl disable --now cairn-chunkserver; rm /etc/cairn/*.toml /etc/cairn/tls/*")
-    s2.write("/etc/cairn/master.toml", c.manual.block("default_goal = 1 "))
+    s2.write("/etc/cairn/master.toml", "[cluster]\ndefault_goal = 1\n")
     output = s2.run("""
       echo 127.0.1.1 alone >>/etc/hosts; mkdir /disk3
       cairn cluster init ca --master alone:9400
@@ -147,6 +147,8 @@ def one_machine_with_a_host_name_is_a_cluster(c):
     assert "chunkserver alone:9410" in output, output
     inside = s2.attempt("cairn cluster token ca --role chunkserver | cairn join --force --disk /disk3 --disk /mnt")
     assert "on a mount of Cairn" in inside[1], inside
+    gone = s2.attempt("exec 3</mnt/cairn; umount -l /mnt/cairn; cairn cluster token ca --role client | cairn join --force --mount /mnt/cairn")
+    assert "detached" in gone[1], gone
 
 
 def main():

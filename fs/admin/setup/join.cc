@@ -453,6 +453,9 @@ Result<std::string> Join::as_client() {
   struct statvfs space{};
   if (::statvfs(options_.mountpoint.c_str(), &space) != 0)
     return errno_error(options_.mountpoint + " is mounted, but does not work (see 'cairn doctor')");
+  if (filesystem_of(stdfs::absolute(options_.mountpoint)) != "fuse.cairn") {
+    return Error(ErrorCode::kBusy, fmt::format("the mount on {} was detached, or another filesystem covers it: run \"systemctl restart '{}'\" when it is idle", options_.mountpoint, mount_unit(options_.mountpoint)));
+  }
   return "mounted on " + options_.mountpoint;
 }
 
