@@ -70,7 +70,8 @@ Result<std::string> own_address(const std::vector<Address>& masters) {
 }
 
 // Adds the default port if --address has none. Empty: the configuration keeps its address.
-Result<std::string> address_here(const JoinOptions& options, bool has_address, const std::vector<Address>& masters, uint16_t port) {
+Result<std::string> address_here(const JoinOptions& options, bool has_address, const std::vector<Address>& masters,
+                                 uint16_t port) {
   if (options.address.empty() && has_address) return std::string();
   if (parse_address(options.address)) return options.address;
   Result<std::string> host = options.address.empty() ? own_address(masters) : options.address;
@@ -269,7 +270,8 @@ class Join {
 
 Result<ConfigFile> Join::load_config(const std::string& role) {
   return ConfigFile::load(fmt::format("{}/{}.toml", kConfigFolder, role),
-                          fmt::format("# Made by cairn join. Every key: /usr/share/doc/cairn/config/{}.toml\n", role), role == "master" ? "master.folder" : "");
+                          fmt::format("# Made by cairn join. Every key: /usr/share/doc/cairn/config/{}.toml\n", role),
+                          role == "master" ? "master.folder" : "");
 }
 
 Result<void> Join::install_certificate() {
@@ -375,8 +377,10 @@ Result<bool> Join::must_create_cluster(const Address& own, const std::vector<Add
             "are lost, see recovery.md");
   }
   if (own != masters_.front()) {
-    return Error(ErrorCode::kUnavailable, "no master answers at " + to_text(others) + ": run 'cairn join' on " +
-                                              to_text({masters_.front()}) + " first, which creates the cluster. If that is this machine, add --address " + to_text({masters_.front()}));
+    return Error(ErrorCode::kUnavailable,
+                 "no master answers at " + to_text(others) + ": run 'cairn join' on " + to_text({masters_.front()}) +
+                     " first, which creates the cluster. If that is this machine, add --address " +
+                     to_text({masters_.front()}));
   }
   if (!had_data) return true;
   return Error(ErrorCode::kUnavailable,
@@ -388,7 +392,8 @@ Result<bool> Join::must_create_cluster(const Address& own, const std::vector<Add
 Result<std::string> Join::as_master() {
   Result<ConfigFile> config = load_config("master");
   if (!config) return config.error();
-  const Result<std::string> wanted = address_here(options_, !configured_address(*config, "master").empty(), masters_, kMasterPort);
+  const Result<std::string> wanted =
+      address_here(options_, !configured_address(*config, "master").empty(), masters_, kMasterPort);
   if (!wanted) return wanted.error();
   const SystemdUnit unit("cairn-master");
   Result<void> done = configure_master(*config, *wanted);
@@ -454,7 +459,9 @@ Result<std::string> Join::as_client() {
   if (::statvfs(options_.mountpoint.c_str(), &space) != 0)
     return errno_error(options_.mountpoint + " is mounted, but does not work (see 'cairn doctor')");
   if (filesystem_of(stdfs::absolute(options_.mountpoint)) != "fuse.cairn") {
-    return Error(ErrorCode::kBusy, fmt::format("the mount on {} was detached, or another filesystem covers it: run \"systemctl restart '{}'\" when it is idle", options_.mountpoint, mount_unit(options_.mountpoint)));
+    return Error(ErrorCode::kBusy, fmt::format("the mount on {} was detached, or another filesystem covers it: run "
+                                               "\"systemctl restart '{}'\" when it is idle",
+                                               options_.mountpoint, mount_unit(options_.mountpoint)));
   }
   return "mounted on " + options_.mountpoint;
 }

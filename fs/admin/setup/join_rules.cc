@@ -41,8 +41,9 @@ Result<void> check_authority(const JoinToken& token, const std::string& config_f
                              path, config_folder, name));
   }
   if (force) return {};
-  return Error(ErrorCode::kExists,
-               path + " belongs to another cluster, which this machine may still use; 'cairn join --force' replaces it");
+  return Error(
+      ErrorCode::kExists,
+      path + " belongs to another cluster, which this machine may still use; 'cairn join --force' replaces it");
 }
 
 // False also for a directory that is missing, because its disk may not be mounted.
@@ -56,7 +57,8 @@ void set_address(ConfigFile& config, const std::string& section, const std::stri
   const char* all_addresses = address.starts_with('[') ? "[::]" : "0.0.0.0";
   config.set_text(section + ".listen", fmt::format("{}:{}", all_addresses, parse_address(address)->port));
   config.set_text(section + ".advertise", address);
-  if (config.is_new() && config.list(section + ".http").empty()) config.set_text(section + ".http", fmt::format("127.0.0.1:{}", http_port));
+  if (config.is_new() && config.list(section + ".http").empty())
+    config.set_text(section + ".http", fmt::format("127.0.0.1:{}", http_port));
 }
 
 }  // namespace
@@ -87,7 +89,8 @@ Result<CertificateChoice> choose_certificate(const JoinToken& token, const std::
   }
   const Result<void> trusted = check_authority(token, config_folder, force);
   if (!trusted) return trusted.error();
-  if (own && !force) return Error(ErrorCode::kExists, file + " has another name than the token; 'cairn join --force' replaces it");
+  if (own && !force)
+    return Error(ErrorCode::kExists, file + " has another name than the token; 'cairn join --force' replaces it");
   return CertificateChoice{.install = true, .note = {}};
 }
 
@@ -165,7 +168,9 @@ Result<void> configure_master(ConfigFile& config, const std::string& address) {
   const std::string advertised = config.text("master.advertise");
   const bool listens_locally = listen.empty() || is_loopback_address(listen);
   if (listens_locally && !advertised.empty() && !is_loopback_address(advertised) && !master_is_prepared(config)) {
-    return Error(ErrorCode::kInvalid, fmt::format("the master would listen only on loopback: set master.listen to \"{}\" in {}", advertised, config.path()));
+    return Error(ErrorCode::kInvalid,
+                 fmt::format("the master would listen only on loopback: set master.listen to \"{}\" in {}", advertised,
+                             config.path()));
   }
   return {};
 }
@@ -186,7 +191,9 @@ Result<void> check_hides_no_data(const std::string& mountpoint, const ConfigFile
   for (const char* key : {"master.folder", "store.directories", "store.index"}) {
     for (const std::string& folder : server.list(key)) {
       if (folder.empty() || !with_slash(folder).starts_with(with_slash(mountpoint))) continue;
-      return Error(ErrorCode::kInvalid, fmt::format("a mount on {} would hide the data in {} ({}): choose another mountpoint", mountpoint, folder, server.path()));
+      return Error(ErrorCode::kInvalid,
+                   fmt::format("a mount on {} would hide the data in {} ({}): choose another mountpoint", mountpoint,
+                               folder, server.path()));
     }
   }
   return {};
