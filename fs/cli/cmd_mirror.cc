@@ -41,7 +41,7 @@ Result<int> run_keep(const MirrorArguments& arguments) {
 Result<int> run_revert(const MirrorArguments& arguments) {
   const std::string& path = arguments.place.path;
   const std::string name = without_trailing_slashes(arguments.name).filename();
-  if (arguments.empty != name.empty())
+  if (arguments.empty ? !arguments.name.empty() : name.empty())
     return complain("mirror revert: give either the name of a snapshot or --empty", kExitUsage);
   const Result<std::string> kept = revert_mirror(arguments.place, name);
   if (!kept) return kept.error();

@@ -81,13 +81,18 @@ std::string new_round_command(const Site& site, const SiteInfo& info) {
 }
 
 // If the source is lost, the files of an unfinished first round are the only copy. Neither a directory that has taken
-// its place, nor the source after a recovery from an older dump, may discard them. A source of 0.5.0 cannot be asked.
+// its place, nor the source after a recovery from an older dump, may discard them.
 Task<Result<void>> check_may_discard_round(Site& site, const SiteInfo* info, PullOptions options, size_t source) {
   const std::string sender = info->mirror.value_or(MirrorRecord()).round.value_or(MirrorRound()).source;
   if (info->base() != nullptr || sender.empty()) co_return Result<void>();
   options.sources = {options.sources[source % options.sources.size()]};
   const Result<Standings> sites = co_await ask_other_site(site, info, &options);
-  if (!sites) co_return site.check_not_stopped();
+  if (!sites) {
+    co_return Error(ErrorCode::kUnavailable,
+                    "the source cannot continue the first round, and has not identified itself. If it runs 0.5.0, "
+                    "check --from, and delete the files that have arrived with " +
+                        site.revert_command(nullptr));
+  }
   const Standing& other = sites->other;
   if (other.name == sender && std::ranges::count(other.pins, info->name, &Standing::Pin::mirror) > 0)
     co_return Result<void>();
@@ -324,6 +329,7 @@ Task<std::optional<Puller::Outcome>> Puller::obey(Site& site, const SiteInfo* in
     co_return again_later({ErrorCode::kIo, std::move(reason)});
   }
   const Result<void> allowed = co_await check_may_discard_round(site, info, options_, next_source_);
+  if (allowed.failed_with(ErrorCode::kUnavailable)) co_return again_later(allowed.error());
   if (!allowed) co_return give_up(allowed.error());
   const Result<std::string> reverted = co_await revert_taken(site, mirror.base);
   if (!reverted) co_return again_later(reverted.error());

@@ -212,6 +212,13 @@ TEST_F(Pull, AnotherDirectoryDoesNotDiscardAnUnfinishedFirstRound) {
   must(a_.observe(a_.observer().rename(kRootInode, "top", kRootInode, "old", 0)));
   must(a_.observe(a_.observer().make_directory(kRootInode, "top", 0755, {})));
   EXPECT_THAT(message_of(pull_once()), HasSubstr("'cairn mirror resync /top'"));
+  const SimSite::Outcome pull = begin_pull(b_, a_, {.once = true});
+  for (int connections = 0; connections < 2; ++connections) {  // the second one asks the source for its name
+    const Wire* previous = &a_.wire();
+    ASSERT_TRUE(run_until([&] { return &a_.wire() != previous; }));
+  }
+  a_.wire().is_closed = true;
+  EXPECT_THAT(message_of(b_.wait_for(pull)), HasSubstr("has not identified itself"));
   EXPECT_TRUE(must(b_.picture(b_.top())).contains("./large"));
 }
 
