@@ -69,6 +69,7 @@ cairn_executable(cairn-csi
     node/group_acls.cc
     node/node_volumes.cc
     node/unused_claims.cc
+    node/volume_claims.cc
     node/volume_group.cc
     operation_locks.cc
   DEPS cairn::csi_protocol cairn::admin cairn::json cairn::runtime cairn::base cairn::version CLI11::CLI11)

@@ -1,4 +1,4 @@
-"""The node plugin of cairn-csi offers the claims that no pod uses, and applies fsGroup."""
+"""The node plugin of cairn-csi hands claims over, offers those that no pod uses, and applies fsGroup."""
 
 import concurrent.futures
 import errno
@@ -159,6 +159,67 @@ def a_claim_is_kept_until_its_volume_is_bound(cluster):
             tracer.communicate()
 
 
+def assert_refused(text, call, *arguments):
+    try:
+        call(*arguments)
+    except Refused as error:
+        assert text in error.details, error
+    else:
+        raise AssertionError(f"not refused: {arguments}")
+
+
+def a_volume_changes_hands_safely(cluster):
+    with plugins(cluster, 2) as (controller, a, b):
+        volume = controller.create("v", mode=ONE_NODE).volume_id
+        os.makedirs(f"{controller.mount}/top/static/inner")
+        for each in (volume, "/top/static"):
+            a_replaced_pod_never_writes_again(a, b, each)
+        cairn("claim", "release", "--force", f"{controller.mount}/top/static")
+        other_handles_leave_a_writer_alone(a, b)
+        unsynced_data_keeps_the_claim(a, volume)
+        for node in (b, a):  # the volume has become ReadWriteMany
+            write(node.publish(volume, "many", context={"writers": "node"}) + "/file")
+
+
+def a_replaced_pod_never_writes_again(a, b, volume):
+    old = a.publish(volume, "old", ONE_NODE)
+    cairn("claim", "offer", old)  # as if the node were cut off
+    b.unpublish(volume, b.publish(volume, "new", ONE_NODE))
+    for pod in ("old", "next"):
+        assert_refused(old, a.publish, volume, pod, ONE_NODE)
+    with fails(errno.EROFS):
+        write(f"{old}/file")
+    a.unpublish(volume, old, unstage=False)
+    a.unpublish(volume, a.publish(volume, "next", ONE_NODE))
+
+
+def other_handles_leave_a_writer_alone(a, b):
+    pod = a.publish("/top/static", "writer", ONE_NODE)
+    a.unpublish("/top/static/", a.publish("/top/static/", "reader", readonly=True))
+    for text, handles in (("only one node", ["/top/static"]), ("nested", ["/top", "/top/static/inner"]),
+                          ("contains other volumes", ["/", "/csi/.", "/csi/default/"])):
+        for handle in handles:
+            assert_refused(text, b.publish, handle, "other", ONE_NODE)
+    write(f"{pod}/inner/file")
+    a.unpublish("/top/static", pod)
+    write(f"{b.mount}/top/static/file")
+
+
+def unsynced_data_keeps_the_claim(a, volume):
+    """The second ioctl of the call is the sync."""
+    pod = a.publish(volume, "job", ONE_NODE)
+    a.unpublish(volume, pod, unstage=False)
+    tracer = subprocess.Popen(["strace", "-f", "-o/dev/null", f"-p{a.process.pid}", "-etrace=ioctl", "-einject=ioctl:error=EIO:when=2"],
+                              stderr=subprocess.PIPE)
+    try:
+        assert b"attached" in tracer.stderr.readline()
+        assert_refused("until its data is durable", a.unpublish, volume, pod)
+    finally:
+        tracer.terminate()
+        tracer.communicate()
+    a.unpublish(volume, pod)
+
+
 def a_running_plugin_looks_again(cluster):
     with plugins(cluster) as (controller, node):
         volume = controller.create("v").volume_id
@@ -276,5 +337,5 @@ if __name__ == "__main__":
     main([a_reinstalled_node_offers_its_volumes, claims_in_use_are_kept, a_replaced_mount_keeps_the_claims_of_its_pods,
           a_claim_is_kept_until_its_volume_is_bound, the_controller_restores_from_the_trash_of_a_claimed_volume,
           static_volumes_at_the_top_are_offered, a_group_leaves_the_umask_alone, a_failed_change_of_the_group_keeps_the_acls_of_users,
-          an_interrupted_change_by_0_4_0_loses_its_acls, the_acls_of_0_4_0_are_removed_once],
+          an_interrupted_change_by_0_4_0_loses_its_acls, the_acls_of_0_4_0_are_removed_once, a_volume_changes_hands_safely],
          only_by_name=[a_running_plugin_looks_again, a_covered_bind_causes_a_warning])

@@ -343,7 +343,7 @@ def one_node_writes_at_a_time(cluster):
         reader = b.publish(volume, "reader", ONE_NODE, readonly=True)
         with open(f"{pod}/file", "wb", buffering=0) as old:
             old.write(b"old")
-            a.NodeUnstageVolume(volume_id=volume, path="/staging")
+            cairn("claim", "offer", pod)  # as if the node were cut off
             new = b.publish(volume, "first", ONE_NODE)
             with fails(errno.EROFS):
                 old.write(b"late")

@@ -61,6 +61,7 @@ grpc::Status NodeService::NodePublishVolume(grpc::ServerContext*, const csi::v1:
   if (use && request->staging_target_path().empty()) use = Error(ErrorCode::kBusy, "the request has no staging path");
   if (use) {
     use->writers = std::max(use->writers, writers_in(request->volume_context()));
+    use->created_for_all = writers_in(request->volume_context()) == Writers::kAll;
     use->options.read_only = use->options.read_only || request->readonly();
   }
   done = use ? volumes_.publish(request->volume_id(), request->target_path(), *use) : use.error();

@@ -6,7 +6,6 @@
 #include <sys/statvfs.h>
 
 #include "common/base/log.h"
-#include "fs/admin/trees/claims.h"
 #include "fs/csi/node/claim_lock.h"
 #include "fs/csi/node/group_acls.h"
 #include "fs/csi/node/volume_group.h"
@@ -39,17 +38,22 @@ VolumeState probe_volume(const std::string& target, bool writes) {
 
 }  // namespace
 
+// Several ids can lead to one directory.
+Result<OperationLocks::Lock> NodeVolumes::lock_directory(const MountedDirectory& content) {
+  const Result<uint64_t> inode = inode_of(content);
+  if (!inode) return inode.error();
+  return locks_.take({"directory " + std::to_string(*inode)});
+}
+
 Result<void> NodeVolumes::prepare_writing(const std::string& volume, const MountedDirectory& content,
                                           const VolumeUse& use, bool published) const {
+  Result<void> claimed;
   if (use.writers != Writers::kAll) {
-    const Result<void> claimed = change_claim(content, ClaimChange::kTake);
-    if (claimed.failed_with(ErrorCode::kBusy)) {
-      return Error(ErrorCode::kBusy, "only one node may write to the volume, and " + claimed.error().context +
-                                         ": stop the pod there. If there is none, see 'cairn claim list'");
-    }
-    if (!claimed) return claimed;
+    claimed = claims_.take(volume, content);
+  } else if (!is_static(volume) && !use.created_for_all && !published) {
+    claimed = claims_.share(volume, content);
   }
-  if (is_static(volume)) return {};
+  if (!claimed || is_static(volume)) return claimed;
   const Result<MountedDirectory> directory = layout_.open_volume(volume);
   if (!directory) return directory.error();
   // Running pods can make the removal fail. The volume has worked with the ACLs, so the new pod starts anyway. A
@@ -70,7 +74,8 @@ Result<void> NodeVolumes::prepare_writing(const std::string& volume, const Mount
 Result<void> NodeVolumes::publish(const std::string& volume, const std::string& target, const VolumeUse& use) {
   const Result<OperationLocks::Lock> lock = locks_.take({"volume " + volume, target});
   const Result<MountedDirectory> content = lock ? layout_.open_content(volume) : lock.error();
-  if (!content) return content.error();
+  const Result<OperationLocks::Lock> alone = content ? lock_directory(*content) : content.error();
+  if (!alone) return alone.error();
   BindOptions options = use.options;
   options.read_only = options.read_only || use.writers == Writers::kNone;
 
@@ -111,16 +116,12 @@ Result<void> NodeVolumes::unpublish(const std::string& target) {
   return remove_bind(target);
 }
 
-// An offered claim still excludes a node that has lost the volume earlier. Other mounts may need a static volume.
 Result<void> NodeVolumes::leave(const std::string& volume) {
   const Result<OperationLocks::Lock> lock = locks_.take({"volume " + volume});
   const Result<MountedDirectory> content = lock ? layout_.open_content(volume) : lock.error();
   if (content.failed_with(ErrorCode::kNotFound) || content.failed_with(ErrorCode::kInvalid)) return {};
-  const Result<TreeInfoReply> settings = content ? content->settings() : content.error();
-  if (!settings) return settings.error();
-  if (!settings->claim || !settings->claim->own) return {};
-  const Result<void> done = change_claim(*content, is_static(volume) ? ClaimChange::kRelease : ClaimChange::kOffer);
-  return done.failed_with(ErrorCode::kBusy) ? Result<void>() : done;
+  const Result<OperationLocks::Lock> alone = content ? lock_directory(*content) : content.error();
+  return alone ? claims_.give_up(volume, *content) : alone.error();
 }
 
 Result<VolumeState> NodeVolumes::state_of(const std::string& target) {

@@ -1,5 +1,5 @@
 // NodeVolumes gives the pods of one node their volumes, as bind mounts of the node's Cairn mount. It has no state but
-// the kernel's list of mounts, and the claims at the masters.
+// the kernel's list of mounts, and that of VolumeClaims.
 //
 // Any thread. Blocking. It must live until the process ends, like `layout`.
 #pragma once
@@ -12,6 +12,7 @@
 #include "fs/csi/layout.h"
 #include "fs/csi/node/bind_mount.h"
 #include "fs/csi/node/bounded_calls.h"
+#include "fs/csi/node/volume_claims.h"
 #include "fs/csi/operation_locks.h"
 
 namespace cairn::csi_driver {
@@ -23,6 +24,7 @@ struct VolumeUse {
   Writers writers = Writers::kAll;
   BindOptions options;
   std::optional<uint32_t> group;  // the pod's fsGroup
+  bool created_for_all = false;  // the volume was created as ReadWriteMany, so a claim is not the driver's
 };
 
 struct VolumeState {
@@ -36,23 +38,25 @@ struct VolumeState {
 class NodeVolumes {
  public:
   // `lock_file` is that of the ClaimLock.
-  NodeVolumes(const Layout& layout, std::string lock_file) : layout_(layout), lock_file_(std::move(lock_file)) {}
+  NodeVolumes(const Layout& layout, std::string lock_file) : layout_(layout), lock_file_(std::move(lock_file)), claims_(layout, lock_file_) {}
 
   // kBusy if another node or pod is the volume's only writer; kExists if `target` has another volume or other options.
   Result<void> publish(const std::string& volume, const std::string& target, const VolumeUse& use);
   // Succeeds within seconds even if no master answers. The mount then keeps the unwritten data.
   Result<void> unpublish(const std::string& target);
-  // No pod of this node uses the volume any more. Another node may become its writer.
+  // No pod of this node uses the volume any more. Another node may become its writer once the data is durable.
   Result<void> leave(const std::string& volume);
   // Answers within 2 s. kNotFound if nothing is published there.
   Result<VolumeState> state_of(const std::string& target);
 
  private:
+  Result<OperationLocks::Lock> lock_directory(const MountedDirectory& content);
   Result<void> prepare_writing(const std::string& volume, const MountedDirectory& content, const VolumeUse& use,
                                bool published) const;
 
   const Layout& layout_;
   const std::string lock_file_;
+  const VolumeClaims claims_;
   OperationLocks locks_;
   BoundedCalls<Result<void>> syncs_;
   BoundedCalls<VolumeState> probes_;

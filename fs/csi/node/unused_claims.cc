@@ -107,11 +107,18 @@ Result<void> UnusedClaims::offer_if_unused(const MountedDirectory& root, const C
   // Other claims may belong to a program in a pod whose volume is further up.
   if (*is_volume) *users = {*inode};
 
+  const auto is_used = [&]() -> Result<bool> {
+    const Result<std::set<uint64_t>> bound = writable_binds(root.descriptor(), layout_.mountpoint());
+    if (!bound) return bound.error();
+    return std::ranges::any_of(*users, [&](uint64_t user) { return bound->contains(user); });
+  };
+  Result<bool> used = is_used();
+  if (!used || *used) return used ? Result<void>() : used.error();
+  // As in VolumeClaims::give_up(). It can take long, and no pod could start while this thread has the lock.
+  if (Result<void> synced = directory->sync(); !synced) return synced;
   const Result<ClaimLock> lock = ClaimLock::for_offering(lock_file_);
-  const Result<std::set<uint64_t>> bound =
-      lock ? writable_binds(root.descriptor(), layout_.mountpoint()) : lock.error();
-  if (!bound) return bound.error();
-  if (std::ranges::any_of(*users, [&](uint64_t user) { return bound->contains(user); })) return {};
+  used = lock ? is_used() : lock.error();
+  if (!used || *used) return used ? Result<void>() : used.error();
   const Result<void> done = change_claim(*directory, ClaimChange::kOffer);
   if (done) log_info("csi.claim_offered", "path={}", cairn::quoted('/' + claim.path));
   return done.failed_with(ErrorCode::kBusy) ? Result<void>() : done;
