@@ -15,6 +15,7 @@ constexpr size_t kDisksInAnswer = 1000;
 // From this many servers on, the space is computed only once per kSpaceKept.
 constexpr uint64_t kServersToKeepSpace = 32;
 constexpr Duration kSpaceKept = std::chrono::seconds(1);
+constexpr Duration kRepairBegun = std::chrono::minutes(1);  // by then, repair has found chunks that lack copies
 
 // The records lose a removed server's copies in the background, after all earlier work. Until then the totals still
 // count these copies, and no warning about a server that is down makes up for that.
@@ -49,12 +50,32 @@ std::string Overview::label_of_goal(Goal goal) const {
   return number == 0 || number > labels.size() ? std::string() : labels[number - 1];
 }
 
+// A server with an empty disk has a new id at the old address. The totals of the records still count the old copies.
+bool Overview::lacks_copies_of_predecessor(ServerId server) const {
+  const ServerTable& servers = room_.servers;
+  const std::string& address = servers.find(server)->address;
+  return std::ranges::any_of(servers.ids(), [&](ServerId id) {
+    if (id == server || servers.find(id)->address != address) return false;
+    const ChunkHealth recorded = health(), now = reachable();
+    return !contains(down_.read_since({}).servers, id) || now.at_risk > recorded.at_risk ||
+           now.at_risk + now.under_goal > recorded.at_risk + recorded.under_goal;
+  });
+}
+
+// It lasts a while longer, because the totals show the missing copies only some time after `cairn server remove`.
+bool Overview::is_replacing(ServerId server) const {
+  const auto [entry, is_new] = lacked_.try_emplace(server);
+  std::optional<TimePoint>& lacked = entry->second;
+  if ((is_new || lacked) && lacks_copies_of_predecessor(server)) lacked = room_.now();
+  if (lacked && room_.now() > *lacked + kRepairBegun) lacked.reset();
+  return lacked.has_value();
+}
+
 // The records do not say which server a chunk has lost, so all chunks count. Some goals cannot be met. The server is
 // done if repair is idle although it has had time to find such chunks.
 bool Overview::is_catching_up(ServerId server) const {
-  constexpr Duration kRepairBegun = std::chrono::minutes(1);
   const LiveServer* live = room_.servers.find(server);
-  if (!live || !live->reported) return true;
+  if (!live || !live->reported || is_replacing(server)) return true;
   const CounterRecord counters = room_.core.machine().counters();
   if (counters.under_goal + counters.one_copy == 0) return false;
   return room_.now() < live->since + kRepairBegun || repair_.is_short() || repair_.status().running > 0;

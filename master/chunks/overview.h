@@ -68,6 +68,8 @@ class Overview {
   };
 
   Space compute_space(Goal goal, uint8_t min_copies) const;
+  bool lacks_copies_of_predecessor(ServerId server) const;
+  bool is_replacing(ServerId server) const;
   void add_unnamed_places(std::vector<Warning>& warnings) const;
 
   const ChunkRoom& room_;
@@ -80,6 +82,8 @@ class Overview {
   const FillForecast& forecast_;
   const Backups& backups_;
   const NewChunks& new_chunks_;
+  // When each server last lacked the copies of a predecessor. No value: it has none, or has replaced it.
+  mutable std::map<ServerId, std::optional<TimePoint>> lacked_;
   mutable std::map<std::pair<uint8_t, uint8_t>, Space> spaces_;  // by goal and min_copies
   mutable uint8_t root_min_copies_ = kMaxGoal;                   // when the root directory was last found in memory
 };

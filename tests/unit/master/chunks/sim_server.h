@@ -36,6 +36,11 @@ class SimServer {
     node_.start(
         [this, address = master.address()](World& world) { return std::make_shared<Program>(world, *this, address); });
   }
+  // It becomes a new server at the same address. Call it between kill() and start().
+  void replace_disk(uint64_t id) {
+    id_ = id;
+    chunks.clear();
+  }
   void kill() { node_.crash(Crash::kProcess); }
   // Returns the orders since the last call, for example "copy 5 from 1".
   std::vector<std::string> take_orders() { return std::exchange(orders_, {}); }
@@ -57,6 +62,7 @@ class SimServer {
   bool doubtful = false;               // as in StatChunksReply
   uint64_t stat_incarnation = 1;       // likewise
   std::string boot;                    // part of its boot id
+  bool catching_up = true;  // from its last HeartbeatReply
   size_t page_chunks = 4096;
   size_t listed = 0;  // chunks in all its lists
 
@@ -80,7 +86,7 @@ class SimServer {
       CHECK(server.listen({.kind = Address::Kind::kTcp, .host_or_path = host(), .port = 9500}));
       tasks.spawn(live(this));
     }
-    std::string host() const { return "server-" + std::to_string(self.id_); }
+    std::string host() const { return self.host_; }
 
     static Task<void> live(Program* program) {
       SimServer& self = program->self;
@@ -92,6 +98,7 @@ class SimServer {
               program->client, HeartbeatRequest{.server = self.id(), .incarnation = 1, .space = self.space}, soon);
           registered = beat && !beat->reply.register_again;
           if (registered) program->proof = beat->reply.proof;
+          if (registered) self.catching_up = beat->reply.catching_up;
         } else {
           RegisterServerRequest request{.server = self.id(),
                                         .address = program->host() + ":9500",
@@ -205,7 +212,8 @@ class SimServer {
     RpcServer server;  // destroyed first, because its handlers wait in `tasks`
   };
 
-  const uint64_t id_;
+  uint64_t id_;
+  const std::string host_ = "server-" + std::to_string(id_);
   const std::string domain_;
   SimNode& node_;
   std::vector<std::string> orders_;

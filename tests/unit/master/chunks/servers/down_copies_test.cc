@@ -60,6 +60,23 @@ TEST_F(DownCopiesTest, TheWarningHasTheSameNumberAsTheStatus) {
               ::testing::Contains(::testing::StartsWith("2 chunks have fewer copies than their goal")));
 }
 
+TEST(ReplacedServer, IsNotReadyBeforeItHasTheCopies) {
+  SimServers servers(3, {.chunks = {.repair_delay_ms = 90'000}});
+  const SimServers::File file = servers.write("f");
+  servers[1].kill();
+  servers[1].replace_disk(9);
+  servers[1].catching_up = true;
+  servers[1].start(servers.master);
+  for (int second = 0; second < 80; ++second) {
+    servers.run_for(1s);
+    ASSERT_TRUE(servers[1].catching_up) << second;
+  }
+  EXPECT_FALSE(servers[2].catching_up);
+  servers.run_for(120s);
+  EXPECT_TRUE(servers[1].chunks.contains(file.chunk));
+  EXPECT_FALSE(servers[1].catching_up);
+}
+
 TEST_F(DownCopiesTest, AreCountedByAMasterThatBeginsToLead) {
   const SimServers::File file = servers_.write("f");
   servers_[file.servers[0]].kill();
