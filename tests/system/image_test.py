@@ -30,7 +30,8 @@ def a_container_has_its_own_mount(podman):
     start = [*podman.inside, "podman", "run", "--name", "worker", "--privileged", "--device", "/dev/fuse", "--network", "cairn-test_default",
              "--env", "CAIRN_TLS=off"]
     work = ["localhost/cairn", "with-cairn", "master:9400", "/work", "sh", "-c"]
-    done = subprocess.run([*start, "--rm", *work, "echo written > /work/file; exit 7"], env=podman.env, timeout=PATIENCE, check=False)
+    done = subprocess.run([*start, "--rm", "--interactive", *work, "cat > /work/file; exit 7"], input=b"written\n",
+                          env=podman.env, timeout=PATIENCE, check=False)
     assert done.returncode == 7, done
     with open(f"{podman.mount}/file") as f:
         assert f.read() == "written\n"
