@@ -64,10 +64,14 @@ class Values(unittest.TestCase):
     def test_mistakes_are_refused_by_name(self):
         for value in ("imagePullSecret=x", "cluster.master=x", "storageClass.parameter.goal=2", "mount.option=ro", "controller.resources.request.cpu=1",
                       "servers.enable=true", "servers.masters.replica=1", "servers.chunkservers.size=1TB", "servers.force=no",
-                      "priorityClasses.hold=x", "metrics.mountPort=70000"):
+                      "priorityClasses.hold=x", "metrics.mountPort=70000", "cluster.directory=/"):
             done = helm(*WITH_SERVERS, f"--set={value}")
             self.assertIn("schema", done.stderr, value)
             self.assertRegex(done.stderr, "|".join(value.split("=")[0].split(".")[-2:]))
+
+    def test_each_node_needs_its_own_host_name(self):
+        self.assertIn("ReadWriteOnce", helm(*WITH_SERVERS, values={"mount": {"options": "noatime,host=east"}}).stderr)
+        Rendered(values={"mount": {"options": "host=$(NODE).east"}, "cluster": {"directory": "/k8s/east/"}})
 
     def test_other_forms_of_values_still_work(self):
         Rendered(values={

@@ -2,6 +2,11 @@
 # have to serve the mount, so both pods have the same rights and volumes.
 {{- $parent := printf "/var/lib/cairn-csi/%s" .Values.driver }}
 {{- $cache := .Values.mount.cacheDirectory }}
+{{- range splitList "," (.Values.mount.options | default "") }}
+{{- if and (hasPrefix "host=" .) (not (contains "$(NODE)" .)) }}
+{{- fail "with one host name, all nodes could write to a ReadWriteOnce volume: use host=$(NODE).SUFFIX in mount.options" }}
+{{- end }}
+{{- end }}
 {{- range $part := list "mount" "hold" }}
 ---
 apiVersion: apps/v1

@@ -2,7 +2,7 @@
 Refuses upgrades that would cut off volumes, stop more servers than the cluster survives, or never finish.
 upgrade-policy.yaml has the same rules for tools in which `lookup` finds nothing.
 */}}
-{{- define "cairn.refusal.fewer" }}this would stop {{ . }}s for good: remove them from the cluster first, then set servers.force=true{{ end }}
+{{- define "cairn.refusal.fewer" }}this would stop {{ . }}s for good: {{ eq . "master" | ternary "remove them from the cluster first" "drain them until 'cairn status' says emptied" }}, then set servers.force=true{{ end }}
 {{- define "cairn.refusal.unready" }}a {{ . }} is not ready, and this could stop a second one: wait, or set servers.force=true{{ end }}
 {{- /* Takes (list $ "ROLE"). */}}
 {{- define "cairn.refusal.stuck" }}
