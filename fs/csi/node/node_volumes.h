@@ -24,7 +24,7 @@ struct VolumeUse {
   Writers writers = Writers::kAll;
   BindOptions options;
   std::optional<uint32_t> group;  // the pod's fsGroup
-  bool created_for_all = false;  // the volume was created as ReadWriteMany, so a claim is not the driver's
+  bool created_for_all = false;   // the volume was created as ReadWriteMany, so a claim is not the driver's
 };
 
 struct VolumeState {
@@ -38,7 +38,8 @@ struct VolumeState {
 class NodeVolumes {
  public:
   // `lock_file` is that of the ClaimLock.
-  NodeVolumes(const Layout& layout, std::string lock_file) : layout_(layout), lock_file_(std::move(lock_file)), claims_(layout, lock_file_) {}
+  NodeVolumes(const Layout& layout, std::string lock_file)
+      : layout_(layout), lock_file_(std::move(lock_file)), claims_(layout, lock_file_) {}
 
   // kBusy if another node or pod is the volume's only writer; kExists if `target` has another volume or other options.
   Result<void> publish(const std::string& volume, const std::string& target, const VolumeUse& use);

@@ -62,7 +62,7 @@ class SimServer {
   bool doubtful = false;               // as in StatChunksReply
   uint64_t stat_incarnation = 1;       // likewise
   std::string boot;                    // part of its boot id
-  bool catching_up = true;  // from its last HeartbeatReply
+  bool catching_up = true;             // from its last HeartbeatReply
   size_t page_chunks = 4096;
   size_t listed = 0;  // chunks in all its lists
 
