@@ -237,6 +237,9 @@ TEST_F(Exports, FsyncReportsALocalChangeThatTheMastersRefuse) {
   ask(cluster, "master:9400", request);
   cluster.mount_node(1).resume();
   EXPECT_FALSE(cluster.run<Result<void>>(1, [&](FileSystem& fs) { return fs.fsync_directory(top); }).value());
+  const auto sync = [](FileSystem& fs) { return fs.sync_mount(kNever); };
+  EXPECT_FALSE(cluster.run<Result<void>>(1, sync).value());  // for the new directory itself
+  EXPECT_TRUE(cluster.run<Result<void>>(1, sync).value());
   EXPECT_EQ(cluster.mount_node(1).metrics().counter("cairn_client_journal_differ_total", "").value(), 1);
 }
 

@@ -325,7 +325,7 @@ void Journal::refuse(std::span<Entry> entries, const Error& error) {
       Inode* inode = inodes_.find(id);
       if (!inode) continue;
       inode->changes_lost = true;
-      inodes_.keep(*inode);
+      inodes_.set_fails_sync(*inode, true);
     }
     if (refused_) refused_(entry.entry.op, entry.touched);
   }
