@@ -13,10 +13,10 @@ Task<Result<void>> sync_changes(Client& client, Inode& inode, RequestId request)
   Result<void> told = co_await client.journal.wait_told(inode.id(), client.for_writers.deadline());
   if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
   inode.synced = true;
+  if (inode.changes_lost) client.inodes.let_go(inode);
   if (std::exchange(inode.changes_lost, false) && told)
     told = Error(ErrorCode::kIo, "unsaved changes were lost when the session ended");
   client.inodes.keep(inode);
-  client.inodes.let_go(inode);
   co_return told;
 }
 
