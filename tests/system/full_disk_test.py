@@ -203,6 +203,7 @@ def a_full_cluster_is_written_on_when_a_server_is_added(cluster):
         assert write_file(f"{mnt}/{i}", 10 * i, 4) == 0, f"file {i - files + 1} after the server had come"
     for i in range(files + 8):
         check_file(f"{mnt}/{i}", 10 * i, 4)
+    os.unlink(f"{mnt}/one more")  # otherwise the unmount reports its lost data
     cluster.umount(mnt)
 
 
