@@ -192,15 +192,22 @@ std::vector<FoundChunk> files_chunks(const std::vector<Server>& servers) {
   return out;
 }
 
+bool has_a_name(const Result<InodeRecord>& file) {
+  return file && file->attributes.nlink > 0;
+}
+
 Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is_repeated,
                     const ImportOptions::Apply& apply, const std::vector<FoundChunk>& found, RescueResult& result) {
   std::set<InodeId> lost_and_found;
   for (const FoundChunk& chunk : found) {
     Result<ChunkRecord> known = machine.chunk(chunk.chunk, ReadMode::kMayBlock);
-    if (known && known->refs > 0) continue;
-    const bool named = machine.inode(chunk.inode, ReadMode::kMayBlock).has_value();
+    const bool is_attached = known && known->refs > 0;
+    if (is_attached && dumped.orphans == 0) continue;
+    const Result<InodeRecord> file = machine.inode(chunk.inode, ReadMode::kMayBlock);
+    const bool named = has_a_name(file);
+    if (is_attached && (named || !file)) continue;
     // The earlier recovery has moved the counters past the files that it missed, so these only seem to be removed.
-    const bool may_be_missed = is_repeated && (!named || lost_and_found.contains(chunk.inode));
+    const bool may_be_missed = is_repeated && (!file || lost_and_found.contains(chunk.inode));
     Result<Reply> reply = apply(AttachFound{.inode = chunk.inode,
                                             .index = chunk.index,
                                             .chunk = chunk.chunk,
@@ -210,10 +217,10 @@ Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is
                                             .next_chunk = may_be_missed ? 0 : dumped.next_chunk});
     if (!reply) return reply.error();
     if (!*reply) {
-      ++result.removed_before;
+      if (!is_attached) ++result.removed_before;
       continue;
     }
-    if (!named) lost_and_found.insert(chunk.inode);
+    if (!named && has_a_name(machine.inode(chunk.inode, ReadMode::kMayBlock))) lost_and_found.insert(chunk.inode);
     (lost_and_found.contains(chunk.inode) ? result.unnamed : result.attached).push_back(chunk);
   }
   return {};

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "common/namespace/attribute_changes.h"
 #include "master/namespace/census/census.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
@@ -13,6 +14,7 @@
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/history.h"
+#include "master/namespace/trees/name_places.h"
 
 namespace cairn {
 namespace {
@@ -99,6 +101,24 @@ Result<InodeRecord> make_found_file(Transaction& tx, const AttachFound& found) {
   InodeRecord made = add_found(tx, *folder, "inode-" + to_string(id), id, FileType::kRegular);
   ++tx.counters().inodes;
   return made;
+}
+
+// A file from O_TMPFILE may have got a name after the dump. Without one, it would end with its session.
+bool name_if_never_named(Transaction& tx, InodeId id) {
+  const std::optional<OrphanRecord> orphan = tx.orphan(id);
+  std::optional<InodeRecord> inode = tx.inode(id);
+  if (!inode || !orphan || !orphan->never_named) return false;
+  const std::string name = "inode-" + to_string(id);
+  Result<InodeRecord> folder = lost_and_found(tx);
+  if (!folder || find_entry(tx, *folder, name)) return false;
+  forget_orphan(tx, id);
+  const FileTime now = tx.context().wall_ns;
+  add_link(inode->attributes, now);
+  add_name(folder->attributes, FileType::kRegular, now);
+  gain_name(tx, *inode, add_entry(tx, *folder, name, id, FileType::kRegular));
+  tx.put_inode(*inode);
+  tx.put_inode(*folder);
+  return true;
 }
 
 // Removes the chunk at that place of the file, unless it is newer than `found`.
@@ -222,6 +242,8 @@ Reply apply_command(Transaction& tx, const AttachFound& found) {
     return Error(ErrorCode::kInvalid, "chunk " + to_string(found.chunk));
   const uint64_t end = found.index * kChunkSizeBytes + found.length;
   std::optional<ChunkRecord> known = tx.chunk(found.chunk);
+  const bool got_name = name_if_never_named(tx, found.inode);
+  if (got_name && known && known->refs > 0) return ReplyBody{EmptyReply{}};
   if (known && known->refs > 0)
     return Error(ErrorCode::kStale, "chunk " + to_string(found.chunk) + " already belongs to a file");
   if (!known && found.chunk.value < found.next_chunk)

@@ -234,6 +234,16 @@ TEST_F(RestoreTest, AFileOfANumberThatWasPromisedIsNotTakenForRemoved) {
   EXPECT_EQ(machine().sessions().size(), 1u) << "only the session of the restore";
 }
 
+TEST_F(RestoreTest, AFileThatNeverHadANameGetsOne) {
+  const CreateOp create{.parent = kRootInode, .name = {}, .open = true, .unnamed = true};
+  const InodeId id = mutate(create).value().attributes.inode;
+  const ChunkId written = grant().chunk;
+  ASSERT_TRUE(begin());
+  ASSERT_TRUE(attach(AttachFound{.inode = id, .chunk = written, .length = 1}));
+  leader.finish_work();
+  EXPECT_EQ(find(find(kRootInode, "lost+found"), "inode-" + to_string(id)), id);
+}
+
 TEST_F(RestoreTest, OnlyARestoredStateTakesWhatServersSay) {
   const ChunkGrant granted = grant();
   EXPECT_ERROR(adopt(1, held(granted.chunk, 3)), ErrorCode::kConflict);
