@@ -396,6 +396,8 @@ void Requests::handle_ioctls(fuse_lowlevel_ops& ops) {
     } else if (command == kWarmIoctl && (how & FUSE_IOCTL_DIR) == 0 && std::min(in_bytes, out_bytes) >= sizeof warm) {
       std::memcpy(&warm, in, sizeof warm);
       own.start(fuse_ops::warm(own.mount_, std::move(reply), InodeId(inode), file->fh, warm));
+    } else if (command == kWasSharedIoctl && own.mount_.inodes.get(InodeId(inode))->copy_was_shared()) {
+      reply.ioctl(nullptr, 0);
     } else if (command == kSyncTreeIoctl) {
       own.start(fuse_ops::sync_tree(own.mount_, std::move(reply), InodeId(inode)));
     } else if (command == kTreeIoctl && std::min(in_bytes, out_bytes) >= sizeof(TreeIoctl)) {

@@ -31,6 +31,8 @@ inline constexpr unsigned kTreeIoctl = _IOWR('C', 0xa1, TreeIoctl);
 
 // Makes what this mount has written below the directory durable.
 inline constexpr unsigned kSyncTreeIoctl = _IO('C', 0xa3);
+// On a file. Succeeds only if the latest copy_file_range(2) into it shared all data, and so was atomic.
+inline constexpr unsigned kWasSharedIoctl = _IO('C', 0xa4);
 
 // Commands of release 0.3.0 send zeros.
 struct ProofTicket {

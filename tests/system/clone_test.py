@@ -2,6 +2,7 @@
 data if chunks can be shared, and later changes of one file do not affect the other. Also `cairn clone`."""
 
 import errno
+import fcntl
 import hashlib
 import itertools
 import json
@@ -18,6 +19,7 @@ from support.tree_tools import read, repeating
 
 PAGE = 4096
 CHUNK = 64 << 20
+WAS_SHARED = 0x43A4  # kWasSharedIoctl
 
 
 def copy_all(source, target, count, source_offset, target_offset):
@@ -285,6 +287,16 @@ def test_a_clone_of_a_changing_file_is_one_instant(cluster):
                 if "keeps changing" not in done.stdout:
                     data = read(f"{mount}/clone")
                     assert int(data[:8]) - int(data[-8:]) in (0, 1)
+    # The command accepts a changing file if the mount reports that it has shared the chunks.
+    with open(f"{mount}/file", "rb") as file, open(f"{mount}/copy", "wb") as copy:
+        for size, expected in ((2 << 20, 0), (PAGE, errno.ENOTTY)):
+            os.truncate(file.name, size)
+            assert os.copy_file_range(file.fileno(), copy.fileno(), size, 0, 0) == size
+            try:
+                result = fcntl.ioctl(copy, WAS_SHARED)
+            except OSError as error:
+                result = error.errno
+            assert result == expected, (size, result)
     cluster.umount(mount)
 
 

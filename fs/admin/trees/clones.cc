@@ -16,6 +16,7 @@
 #include "fs/admin/files/mounted_file.h"
 #include "fs/admin/mounts/mount_tools.h"
 #include "fs/admin/trees/mounted_directory.h"
+#include "fs/fuse/tree_ioctl.h"
 
 namespace cairn {
 
@@ -23,6 +24,7 @@ namespace {
 
 constexpr int kAttempts = 5;  // if the file changes meanwhile
 // If the mount cannot share a file's chunks, the kernel silently reads and writes them, but less than this per call.
+// Mounts before 0.6.0 lack kWasSharedIoctl.
 constexpr off_t kCertainlySharedBytes = off_t{1} << 31;
 constexpr size_t kAtOnceBytes = size_t{1} << 40;
 
@@ -103,7 +105,8 @@ Result<void> clone_content(int from, int to) {
       if (copied == 0) break;  // the file was truncated
     }
     if (::fstat(from, &after) != 0) return errno_error("the file");
-    const bool atomic = calls == 0 || (calls == 1 && read >= kCertainlySharedBytes && read == after.st_size);
+    const bool shared = calls == 1 && (read >= kCertainlySharedBytes || ::ioctl(to, kWasSharedIoctl) == 0);
+    const bool atomic = calls == 0 || (shared && read == after.st_size);
     if (read == before.st_size && (atomic || same_content(before, after))) return {};
   }
   return Error(ErrorCode::kBusy, "the file keeps changing: stop its writer, or clone its directory with -r");

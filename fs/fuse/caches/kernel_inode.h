@@ -210,6 +210,9 @@ class KernelInode {
   bool dropping() const { return drops_ > 0 || drop_inherited_; }
   // The READs and WRITEs under way. Valid as long as the caller has an InodeRef.
   PageTraffic& traffic();
+  // Whether the latest COPY_FILE_RANGE into the file only shared chunks.
+  bool copy_was_shared() const { return copy_was_shared_; }
+  void set_copy_was_shared(bool shared) { copy_was_shared_ = shared; }
 
   // ---------------------------------------------------------------- changes by other mounts
 
@@ -267,6 +270,7 @@ class KernelInode {
   bool several_names_ = false;
   bool drop_inherited_ = false;
   bool extending_ = false;
+  bool copy_was_shared_ = false;
   uint32_t drops_ = 0;
   Owners owners_;
   TimePoint old_owner_until_{};  // answers with an old owner may be applied until then

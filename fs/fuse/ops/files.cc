@@ -376,6 +376,7 @@ Task<void> copy_range(Mount& mount, Reply reply, Copy copy, Caller caller) {
   PageTraffic::Write write(inode->traffic(), copy.range, mount.clock.now(), WriteWay::kDirect);
   Result<uint64_t> copied = co_await mount.file_system.copy_range(
       copy.from_handle, copy.from_offset, copy.to_handle, copy.range.begin, copy.range.end - copy.range.begin, wanted);
+  inode->set_copy_was_shared(copied && copy.range.begin % kChunkSizeBytes == 0);
   if (copied) {
     inode->attributes_change();
     if (write.was_read()) co_await drop_pages_behind(mount, inode, &write);
