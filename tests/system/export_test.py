@@ -409,6 +409,9 @@ def an_inner_export_keeps_its_rule(cluster):
     write(f"{top}/job/result")
     os.rename(f"{top}/job", f"{top}/inner/job")  # where root may not write the file back
     assert read(f"{mnt}/top/inner/job/result") == b"text"
+    write(f"{top}/single")
+    os.rename(f"{top}/single", f"{top}/inner/single")
+    assert read(f"{mnt}/top/inner/single") == b"text"
     # Root is now two users. The trash must not look empty.
     assert "different users" in run([CAIRN, "trash", "list", top], check=False).stdout
     write(f"{top}/hers", uid=ALICE)

@@ -108,7 +108,7 @@ Task<bool> take_files(Client& client, const std::vector<NameChange>& names, Inod
 }
 
 // The masters check quotas with the sizes that they know, so commit the files that get a name in another directory.
-// `linked`: a file that gets a further name.
+// That directory's export may also map the writer to another user. `linked`: a file that gets a further name.
 Task<Result<void>> report_sizes(Client& client, const MetaOp& op, InodeId linked) {
   std::vector<Result<InodeId>> files{linked};
   if (const auto* move = std::get_if<RenameOp>(&op); move && move->parent != move->new_parent) {
@@ -201,7 +201,7 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
   }
   if (local) co_return std::move(*local);
   Result<void> reported;
-  if (client.escrow.any_limits()) reported = co_await report_sizes(client, op, inode);
+  if (client.escrow.any_limits() || !client.master.knows_actor()) reported = co_await report_sizes(client, op, inode);
   const bool removes = std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RenameOp>(op);
   if (reported && removes && request != 0) reported = co_await check_earlier_changes(client, session);
   if (!reported) co_return reported.error();

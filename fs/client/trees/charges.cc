@@ -149,10 +149,12 @@ Task<Result<uint64_t>> Charges::change_content(Inode& inode, std::function<uint6
 }
 
 Task<Result<void>> Charges::report_size(InodeId inode) {
-  Inode* file = escrow_.any_limits() ? inodes_.find(inode) : nullptr;
+  Inode* file = escrow_.any_limits() || !master_.knows_actor() ? inodes_.find(inode) : nullptr;
   if (!file || !file->writer() || !file->writer()->uncommitted()) co_return Result<void>();
   Using use(*file);
-  const Result<void> synced = co_await file->writer()->sync();
+  // In another export, this mount may lack the right to commit or seal the file.
+  Task<Result<void>> sync = master_.knows_actor() ? file->writer()->sync() : file->writer()->seal();
+  const Result<void> synced = co_await std::move(sync);
   co_return file->writer()->uncommitted() ? synced : Result<void>();  // the file's handles report lost data
 }
 
