@@ -109,6 +109,7 @@ Task<Result<void>> WorkloadRun::learn_file(FileSystem& fs, ObjectPtr object) {
   Running running(*this, "resolve file" + std::to_string(object->number));
   Result<FileSystem::Opened> opened = co_await fs.open(object->inode, {.read = true, .write = true});
   if (!opened) co_return Error(opened.error().code, "open file" + std::to_string(object->number));
+  (void)co_await fs.fsync(opened->handle, false);  // takes the error of an earlier loss
   uint64_t write = next_write_++;
   Buffer byte = Buffer::allocate(1);
   byte.mutable_span()[0] = model_byte(write, 0);
