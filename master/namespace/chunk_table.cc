@@ -221,7 +221,7 @@ void remove_garbage(Transaction& tx, ServerId server, ChunkId chunk) {
 bool can_reuse(const ChunkRecord& chunk, ChunkId id, ServerId server) {
   if (chunk.refs == 0 || is_part(id) != chunk.is_coded()) return false;
   // An open chunk whose servers were all removed can never be sealed otherwise.
-  if (chunk.state != ChunkState::kSealed) return chunk.replicas.empty() && !chunk.pending;
+  if (chunk.state != ChunkState::kSealed && !chunk.replicas.empty()) return false;
   if (!chunk.is_coded()) {
     const bool joins = chunk.pending && std::ranges::count(chunk.pending->joiners, server) > 0;
     return !joins && !chunk.is_on(server) && chunk.replicas.size() < kMaxGoal;

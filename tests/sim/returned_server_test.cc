@@ -122,6 +122,32 @@ TEST_F(ReturnedServer, ItsCopyOfADeadWritersChunkIsUsedAfterAllWereRemoved) {
   expect_intact();
 }
 
+TEST_F(ReturnedServer, ItsCopyIsUsedAfterAllWereRemovedDuringAVersionBump) {
+  start(quickly(6));
+  const OpenFile file = on_mount<OpenFile>([](FS& fs) { return make_open_file(fs, "f"); }).value();
+  files_["f"] = {file.inode, "synced"};
+  const auto write = [&](FS& fs) { return fs.write(file.handle, 0, Buffer::copy_of("synced")); };
+  const auto sync = [&](FS& fs) { return fs.fsync(file.handle, false); };
+  ASSERT_TRUE(on_mount<void>(write) && on_mount<void>(sync));
+  pass(2s);
+  const std::vector<size_t> removed = holders(3);
+  const std::vector<ReplicaRecord> replicas = chunk_of("f").chunk.replicas;
+  for (const size_t server : removed)
+    cluster().server(server).crash(Crash::kProcess);
+  ASSERT_FALSE(on_mount<void>(write) && on_mount<void>(sync));
+  cluster().mount_node(0).crash(Crash::kProcess);
+  pass(16s);
+  for (const ReplicaRecord& replica : replicas)
+    ASSERT_TRUE(user().ask(RemoveServerRequest{.server = replica.server, .force = true}));
+  pass(5s);
+  ASSERT_TRUE(chunk_of("f").chunk.pending);
+  revive(removed[0]);
+  seal();
+  cluster().start_mount(0);
+  ASSERT_TRUE(cluster().wait_for_mount(0));
+  expect_intact();
+}
+
 TEST_F(ReturnedServer, ItsCopyIsNotUsedIfItLacksAWriteOfTheSameVersion) {
   start(quickly(6));
   make("f", 100'000);

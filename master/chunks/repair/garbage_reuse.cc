@@ -36,8 +36,9 @@ Result<GarbageReuse::Page> GarbageReuse::read(const Machine& machine, ServerId s
     if (!chunk) return chunk.error();
     if (entry.version < chunk->version || !can_reuse(*chunk, entry.chunk, server)) continue;
     const uint64_t sequence = stored_sequence(*chunk);
+    const uint64_t newest = chunk->pending && !chunk->is_coded() ? chunk->pending->version : chunk->version;
     if (sequence != 0 && is_needed(*chunk, entry.chunk, present))
-      page.wanted.push_back({entry.chunk, chunk->version, sequence, chunk->state == ChunkState::kOpen});
+      page.wanted.push_back({entry.chunk, chunk->version, sequence, chunk->state == ChunkState::kOpen, newest});
   }
   if (entries->size() == kListedAtOnce) page.last = entries->back().chunk;
   return page;
@@ -107,7 +108,7 @@ Task<Result<void>> GarbageReuse::reuse(ServerId server, std::vector<Wanted> want
   ReuseGarbage command{.server = server};
   for (const ReplicaStatus& status : there->chunks) {
     const auto one = std::ranges::find(wanted, status.chunk, &Wanted::id);
-    if (one == wanted.end() || !status.complete || status.version != one->version) continue;
+    if (one == wanted.end() || !status.complete || !one->accepts(status.version)) continue;
     if (status.synced_sequence >= one->sequence && (one->open || status.sequence <= one->sequence))
       command.chunks.push_back({one->id, one->version, one->sequence});
   }
