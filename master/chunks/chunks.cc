@@ -36,7 +36,6 @@
 #include "master/chunks/writing/recovery.h"
 #include "master/chunks/writing/stuck_bumps.h"
 #include "master/chunks/writing/unsharing.h"
-#include "master/namespace/lost_since_dump.h"
 
 namespace cairn {
 
@@ -328,7 +327,13 @@ Task<Result<ChunkLocation>> Chunks::location(FileChunk chunk, SessionId session)
   TimePoint until = parts.room.now() + kRecoveryWait;
   // Recover the chunk of a dead writer before anybody reads it. Otherwise two readers could get different data.
   while (chunk.chunk.state == ChunkState::kOpen && !parts.room.core.machine().session(chunk.chunk.session)) {
-    if (is_lost_since_dump(parts.room.core.machine(), chunk.chunk)) break;
+    // No recovery is possible. Waiting would also block the reads of the file's other chunks.
+    if (!chunk.chunk.redundancy().is_readable()) {
+      const Result<InodeRecord> file = co_await parts.room.inode(chunk.chunk.owner);
+      // A damaged copy must not be read as a complete file if synced data may follow the known size.
+      if (!file || file->attributes.writer_ahead) chunk.chunk.replicas.clear();
+      break;
+    }
     parts.recovery.hurry(chunk.id, chunk.chunk);
     parts.room.work.notify_all();
     Result<void> waited = co_await parts.room.recovered.wait_until(parts.room.clock(), until);

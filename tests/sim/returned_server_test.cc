@@ -122,6 +122,20 @@ TEST_F(ReturnedServer, ItsCopyOfADeadWritersChunkIsUsedAfterAllWereRemoved) {
   expect_intact();
 }
 
+TEST_F(ReturnedServer, ADeadWritersLostChunkDoesNotBlockTheRestOfItsFile) {
+  start(quickly(6));
+  const OpenFile file = on_mount<OpenFile>([](FS& fs) { return make_open_file(fs, "f"); }).value();
+  files_["f"] = {file.inode, "synced"};
+  ASSERT_TRUE(on_mount<void>([&](FS& fs) { return fs.write(file.handle, 0, Buffer::copy_of("synced")); }));
+  ASSERT_TRUE(on_mount<void>([&](FS& fs) { return fs.fsync(file.handle, false); }));
+  pass(2s);
+  cluster().mount_node(0).crash(Crash::kProcess);
+  remove_by_force(holders(3));
+  const Result<GetLayoutReply> layout = user().ask(GetLayoutRequest{.inode = file.inode, .count = 2});
+  ASSERT_TRUE(layout);
+  EXPECT_TRUE(layout->chunks.at(0).replicas.empty());
+}
+
 TEST_F(ReturnedServer, ItsCopyIsUsedAfterAllWereRemovedDuringAVersionBump) {
   start(quickly(6));
   const OpenFile file = on_mount<OpenFile>([](FS& fs) { return make_open_file(fs, "f"); }).value();
