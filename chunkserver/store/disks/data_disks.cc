@@ -243,10 +243,11 @@ Task<Result<void>> DataDisks::drain(std::string folder, bool draining) {
       members_, [member](const auto& other) { return other.get() != member && !other->out && !other->draining; });
   if (draining && !others)
     co_return Error(ErrorCode::kInvalid, folder + " is the only data directory left: drain the whole chunkserver");
-  auto keep = [&disk = world_.disk(), mark = folder + kDrainingMark, draining]() -> Result<void> {
+  auto keep = [&disk = world_.disk(), folder = member->folder, draining]() -> Result<void> {
+    const std::string mark = folder + kDrainingMark;
     if (draining) return write_file(disk, mark, "");
     Result<void> removed = disk.remove(mark);
-    return removed.failed_with(ErrorCode::kNotFound) ? Result<void>() : removed;
+    return removed || removed.failed_with(ErrorCode::kNotFound) ? disk.sync_folder(folder) : removed;
   };
   Result<void> kept = co_await pool_->run(std::move(keep));
   if (!kept) co_return kept;

@@ -340,6 +340,17 @@ TEST_F(StoreSetTest, ADirectoryIsEmptiedIntoTheOthersWithAllThatWasWritten) {
   EXPECT_TRUE(world.wait(set->drain_disk("/d3", true)).failed_with(ErrorCode::kInvalid)) << "it is the last one";
 }
 
+TEST_F(StoreSetTest, ACancelledDrainStaysCancelledAfterAPowerFailure) {
+  ASSERT_TRUE(open());
+  ASSERT_TRUE(world.wait(set->drain_disk("/d2", true)));
+  ASSERT_TRUE(world.wait(set->drain_disk("/d2", false)));
+  world.drop_everything();
+  memory.crash();
+  set.reset();
+  ASSERT_TRUE(open());
+  EXPECT_EQ(set->disk_reports()[1].state, "ok");
+}
+
 class StoreSetMoveTest : public StoreSetTest {
  protected:
   static std::string folder(size_t number) { return "/d" + std::to_string(number + 1); }
