@@ -327,7 +327,7 @@ Task<Result<ChunkLocation>> Chunks::location(FileChunk chunk, SessionId session)
   TimePoint until = parts.room.now() + kRecoveryWait;
   // Recover the chunk of a dead writer before anybody reads it. Otherwise two readers could get different data.
   while (chunk.chunk.state == ChunkState::kOpen && !parts.room.core.machine().session(chunk.chunk.session)) {
-    // No recovery is possible. Waiting would also block the reads of the file's other chunks.
+    // A recovery needs an intact copy. Waiting would also block the reads of the file's other chunks.
     if (!chunk.chunk.redundancy().is_readable()) {
       const Result<InodeRecord> file = co_await parts.room.inode(chunk.chunk.owner);
       // A damaged copy must not be read as a complete file if synced data may follow the known size.

@@ -220,7 +220,7 @@ void remove_garbage(Transaction& tx, ServerId server, ChunkId chunk) {
 // A pending version bump does not matter to other servers: nothing is written before it has finished.
 bool can_reuse(const ChunkRecord& chunk, ChunkId id, ServerId server) {
   if (chunk.refs == 0 || is_part(id) != chunk.is_coded()) return false;
-  // An open chunk whose servers were all removed can never be sealed otherwise.
+  // An open chunk takes a copy only if all its servers were removed: it could never be sealed otherwise.
   if (chunk.state != ChunkState::kSealed && !chunk.replicas.empty()) return false;
   if (!chunk.is_coded()) {
     const bool joins = chunk.pending && std::ranges::count(chunk.pending->joiners, server) > 0;
