@@ -14,8 +14,9 @@ ReplicaVerdict judge_unnamed_replica(const ReplicaFacts& facts) {
   const ChunkRecord* chunk = facts.chunk;
   if (whole_of(status.chunk) >= facts.next_chunk) return ReplicaVerdict::kKeep;
   if (is_part(status.chunk) && (!chunk || status.version < chunk->version)) return ReplicaVerdict::kOldPart;
-  // Without replicas, a version bump ends only if GarbageReuse finds this copy. Nothing is deleted before that.
-  if (chunk && !is_part(status.chunk) && chunk->pieces().empty()) return ReplicaVerdict::kGarbage;
+  // Without an intact replica, a version bump needs GarbageReuse to find this copy. Nothing is deleted before that.
+  if (chunk && !is_part(status.chunk) && !chunk->is_coded() && !chunk->redundancy().is_readable())
+    return ReplicaVerdict::kGarbage;
   if (chunk && chunk->pending) return ReplicaVerdict::kKeep;  // the server may be joining
   return ReplicaVerdict::kGarbage;
 }

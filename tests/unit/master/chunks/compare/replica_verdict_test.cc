@@ -76,6 +76,7 @@ TEST_F(ReplicaVerdicts, OnlyAReplicaThatNoRecordNeedsIsDeleted) {
       {"created during the pass", {.id = kNext, .named = {}}, kKeep},
       {"surplus", {.named = kOther}, kGarbage},
       {"joining", {.named = kOther, .joiner = kHere}, kKeep},
+      {"needed by a stuck bump", {.named = kOther, .state = kMissing, .joiner = kFormer}, kGarbage},
 
       {"part without a record", {.id = kPart, .named = {}}, kOldPart},
       {"part of a new chunk", {.id = part_id(kNext, 1), .named = {}}, kKeep},
