@@ -80,6 +80,8 @@ Task<void> DiskLeveller::remove_if_leftover(ChunkId chunk, uint32_t from) {
   if (tasks_.stop_requested()) co_return;
   const Result<std::optional<uint32_t>> number = co_await routing_.locate(chunk);
   if (!number || !*number || **number == from) co_return;
+  // A disk from another server brings a real replica, which repair may be unable to replace.
+  if (store(from).identity().formerly != store(**number).identity().formerly) co_return;
   const Result<ReplicaStatus> served = co_await disks_.ask(**number, store(**number).status(chunk));
   if (!served) co_return;
   for (uint32_t at = 0; at < served->length; at += kPieceBytes) {

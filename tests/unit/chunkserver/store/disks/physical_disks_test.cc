@@ -4,6 +4,7 @@
 #include "chunkserver/store/disks/disk_identity.h"
 #include "chunkserver/store/disks/part_watch.h"
 #include "chunkserver/store/disks/store_set.h"
+#include "chunkserver/store/identity.h"
 #include "chunkserver/store/space_account.h"
 #include "common/base/part_id.h"
 #include "common/sim/mounted_disks.h"
@@ -105,6 +106,21 @@ class PhysicalDisksTest : public testing::Test {
   std::unique_ptr<ChunkStore> store;
   int alarms = 0;
 };
+
+TEST_F(PhysicalDisksTest, ADiskFromAnotherServerKeepsChunksThatThisOneHasToo) {
+  start({"/a1/x", "/b1/x"});
+  for (ChunkStore* one : store->disks()) {
+    ASSERT_TRUE(world.wait(create_empty(*one, kA, 1)));
+    ASSERT_TRUE(world.wait(one->seal(kA, 1, 1)));
+  }
+  StoreIdentity moved = store->disks()[1]->identity();
+  moved.server = ServerId(0x52);
+  ASSERT_TRUE(write_identity(disks, "/b1/x", moved));
+  start({"/a1/x", "/b1/x"});
+  ASSERT_TRUE(world.wait(store->list({}, 10)));
+  world.run_for(30s);
+  EXPECT_EQ(store->space().chunks, 2U);
+}
 
 TEST_F(PhysicalDisksTest, AFilesystemCountsOnceAndAPartitionCountsInFull) {
   start({"/a1/x", "/a1/y", "/a2/x", "/b1/x"});
