@@ -39,7 +39,8 @@ class Run:
     def watch(self, seconds):
         for _ in range(seconds):
             time.sleep(1)
-            self.site.check_servers_run()
+            for server in self.site.all_servers:
+                server.supervise()
             for program in self.programs:
                 assert program.process.exitcode in (None, 0), f"{program.name} has failed; see above"
 
@@ -66,7 +67,7 @@ class Run:
     @contextlib.contextmanager
     def fault(self, kinds, victims):
         kind = self.random.choice(kinds)
-        victim = self.random.choice([one for one in victims if kind not in faults.ENDING_A_PROCESS or one not in self.long_lived])
+        victim = self.random.choice([one for one in victims if one not in self.long_lived or not faults.may_end_process(kind, one)])
         say(f"{victim.name} {kind.__name__.replace('_', ' ')}")
         with kind(victim):
             yield

@@ -112,4 +112,7 @@ OF_MACHINES = (is_cut_off, loses_power)
 OF_MOUNTS = (crashes, is_remounted, is_suspended, is_cut_off)
 # These end the mount's session, if they are long.
 OF_SESSIONS = (is_suspended, is_cut_off, dies)
-ENDING_A_PROCESS = (is_killed, is_shut_down, loses_power, crashes, is_remounted, dies)
+
+
+def may_end_process(kind, victim):
+    return kind in (is_killed, is_shut_down, loses_power, crashes, is_remounted, dies) or (kind is has_a_full_disk and victim.program == "master")

@@ -84,6 +84,14 @@ class Server:
     def pid(self):
         return self.process.pid
 
+    def supervise(self):
+        """Only a master without any disk space may exit. It is started again, as its systemd unit would do."""
+        if not self.process or self.process.poll() is None:
+            return
+        last_words = Path(f"{self.site.folder}/{self.name}.err").read_text().strip().rpartition("\n")[2]
+        assert self.process.returncode == 1 and last_words.startswith("cairn-master: no_space"), f"{self.name}: status {self.process.returncode}: {last_words}"
+        self.start()
+
     def end(self, number=signal.SIGKILL):
         process, self.process = self.process, None
         process.send_signal(number)
@@ -167,10 +175,6 @@ class Site(Machines):
         """May have no effect, as during an election."""
         done = self.cairn(DESK, "master", "transfer", "--master", self.masters, f"{address(master.machine)}:{PORT}", check=False)
         assert done.returncode in (0, 1), done.stdout
-
-    def check_servers_run(self):
-        for server in self.all_servers:
-            assert not server.process or server.process.poll() is None, f"{server.name} ended with status {server.process.returncode}"
 
     def check_logs(self):
         for pattern in ("*.log", "*.err", "run/*.log"):
