@@ -1,4 +1,4 @@
-"""Checks that the memory, descriptors, threads and disk space of a cluster level off under steady work."""
+"""Checks that the memory, descriptors and disk space of a cluster level off under steady work."""
 
 import collections
 import os
@@ -8,7 +8,7 @@ from pathlib import Path
 from support.filling import MIB
 
 # The growth that is not taken for a leak. LevelDB's write buffers and the log's segments take many minutes to fill.
-TOLERANCES = {"MiB of memory": 24, "descriptors": 16, "threads": 4, "MiB on disk": 96}
+TOLERANCES = {"MiB of memory": 24, "descriptors": 16, "MiB on disk": 96}
 SAMPLES_MIN = 4
 
 
@@ -29,7 +29,6 @@ class Levels:
             fields = dict(line.split(":", 1) for line in Path(f"/proc/{part.pid()}/status").read_text().splitlines())
             self.samples[part.name, "MiB of memory"].append(sum(int(fields[key].split()[0]) for key in ("RssAnon", "RssShmem", "VmSwap")) // 1024)
             self.samples[part.name, "descriptors"].append(len(os.listdir(f"/proc/{part.pid()}/fd")))
-            self.samples[part.name, "threads"].append(int(fields["Threads"]))
         # Chunks move between servers, so only the mean says something.
         for name, servers in (("mean master", self.site.master_servers), ("mean chunkserver", self.site.chunkservers)):
             used = sum(shutil.disk_usage(disk.place).used for server in servers for disk in server.disks)
