@@ -75,21 +75,12 @@ Task<void> DiskLeveller::sweep() {
   sweeping_ = false;
 }
 
-// The copy that stays is verified first: it may be on the disk that had trouble.
 Task<void> DiskLeveller::remove_if_leftover(ChunkId chunk, uint32_t from) {
   if (tasks_.stop_requested()) co_return;
   const Result<std::optional<uint32_t>> number = co_await routing_.locate(chunk);
   if (!number || !*number || **number == from) co_return;
   // A disk from another server brings a real replica, which repair may be unable to replace.
   if (store(from).identity().formerly != store(**number).identity().formerly) co_return;
-  const Result<ReplicaStatus> served = co_await disks_.ask(**number, store(**number).status(chunk));
-  if (!served) co_return;
-  for (uint32_t at = 0; at < served->length; at += kPieceBytes) {
-    const TimePoint began = world_.clock().now();
-    Result<void> done = co_await disks_.ask(**number, store(**number).verify(chunk, served->version, at, kPieceBytes));
-    if (done) done = co_await tasks_.sleep_for((world_.clock().now() - began) * kPauseAfterVerifying);
-    if (!done) co_return;
-  }
   const Mutex::Permit permit = co_await moving_.lock();  // the new copy of a move looks like a leftover
   if (usable(from)) (void)co_await check_served(chunk, from);
 }
@@ -230,6 +221,16 @@ Task<Result<void>> DiskLeveller::check_served(ChunkId chunk, uint32_t from) {
   if (!number) co_return number.error();
   if (*number == from) co_return Result<void>();
   if (!*number || !usable(**number)) co_return ErrorCode::kNotFound;
+  // The copy that stays is verified first: it may be on the disk that had trouble.
+  const Result<ReplicaStatus> staying = co_await disks_.ask(**number, store(**number).status(chunk));
+  if (!staying) co_return ErrorCode::kNotFound;
+  for (uint32_t at = 0; at < staying->length; at += kPieceBytes) {
+    const TimePoint began = world_.clock().now();
+    Result<void> done = co_await disks_.ask(**number, store(**number).verify(chunk, staying->version, at, kPieceBytes));
+    if (done) done = co_await tasks_.sleep_for((world_.clock().now() - began) * kPauseAfterVerifying);
+    if (!done) co_return ErrorCode::kNotFound;
+  }
+  if (!usable(from) || !usable(**number)) co_return ErrorCode::kNotFound;
   Result<ReplicaStatus> leftover = co_await disks_.ask(from, store(from).status(chunk));
   Result<ReplicaStatus> served = co_await disks_.ask(**number, store(**number).status(chunk));
   if (leftover && served && served->complete && !is_newer(*leftover, *served))
