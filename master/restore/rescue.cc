@@ -198,7 +198,7 @@ bool has_a_name(const Result<InodeRecord>& file) {
 
 Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is_repeated,
                     const ImportOptions::Apply& apply, const std::vector<FoundChunk>& found, RescueResult& result) {
-  std::set<InodeId> lost_and_found;
+  std::set<InodeId> lost_and_found, not_dumped;
   for (const FoundChunk& chunk : found) {
     Result<ChunkRecord> known = machine.chunk(chunk.chunk, ReadMode::kMayBlock);
     const bool is_attached = known && known->refs > 0;
@@ -206,8 +206,9 @@ Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is
     const Result<InodeRecord> file = machine.inode(chunk.inode, ReadMode::kMayBlock);
     const bool named = has_a_name(file);
     if (is_attached && (named || !file)) continue;
+    if (!file) not_dumped.insert(chunk.inode);
     // The earlier recovery has moved the counters past the files that it missed, so these only seem to be removed.
-    const bool may_be_missed = is_repeated && (!file || lost_and_found.contains(chunk.inode));
+    const bool may_be_missed = is_repeated && not_dumped.contains(chunk.inode);
     Result<Reply> reply = apply(AttachFound{.inode = chunk.inode,
                                             .index = chunk.index,
                                             .chunk = chunk.chunk,
