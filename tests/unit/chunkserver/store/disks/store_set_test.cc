@@ -523,6 +523,23 @@ TEST_F(StoreSetTest, ALeftoverOfAMoveDoesNotReplaceTheChunk) {
   EXPECT_EQ(world.wait(set->status(chunk)).value().version, 2u);
 }
 
+TEST_F(StoreSetTest, ADrainKeepsALeftoverIfTheServedCopyIsDamaged) {
+  ASSERT_TRUE(open());
+  for (const uint64_t version : {1U, 2U}) {
+    ChunkWrite copy{.chunk = ChunkId(1), .version = version, .sequence = 1};
+    const Buffer data = filled(200'000, 'a');
+    copy.length = static_cast<uint32_t>(data.size());
+    copy.checksums = piece_checksums(0, data.span());
+    copy.data = data;
+    ASSERT_TRUE(world.wait(set->disks()[version - 1]->write(std::move(copy), kNever)));
+    ASSERT_TRUE(world.wait(set->disks()[version - 1]->seal(ChunkId(1), version, 1)));
+  }
+  ASSERT_TRUE(memory.flip_byte("/d2/log/" + std::ranges::min(memory.list("/d2/log").value()), 5000));
+  ASSERT_TRUE(world.wait(set->drain_disk("/d1", true)));
+  world.run_for(30s);
+  EXPECT_EQ(set->disks()[0]->space().chunks, 1U);
+}
+
 TEST_F(StoreSetTest, OnlyTheNewestCopyStaysAfterAListing) {
   ASSERT_TRUE(open());
   for (size_t i = 0; i < 3; ++i)
