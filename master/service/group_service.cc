@@ -233,8 +233,16 @@ Task<Result<RpcMessage>> GroupService::join_group(RpcRequest request) {
 }
 
 Task<Result<EmptyReply>> GroupService::remove_master(RemoveMasterRequest request, RpcRequest rpc) {
+  // A new leader may not have heard from all voters yet.
+  Clock& clock = core_.world().clock();
+  const TimePoint heard_by = clock.now() + std::chrono::seconds(2);
+  const auto is_needed = [&] { return is_needed_for_majority(request.master, core_.log().members()); };
+  while (core_.leading() && is_needed() && clock.now() < heard_by) {
+    const Result<void> slept = co_await tasks_.sleep_for(std::chrono::milliseconds(20));
+    if (!slept) co_return slept.error();
+  }
   if (!core_.leading()) co_return core_.not_leader();
-  if (is_needed_for_majority(request.master, core_.log().members())) {
+  if (is_needed()) {
     co_return Error(ErrorCode::kBusy, "the majority needs master " + to_string(request.master) +
                                           ": first repair or remove the masters that do not answer");
   }
