@@ -117,7 +117,10 @@ Result<void> clone_content(int from, int to) {
 Result<void> clone_attributes(int from, int to) {
   struct stat st{};
   if (::fstat(from, &st) != 0) return errno_error("the file");
-  if (::fchown(to, st.st_uid, st.st_gid) != 0 && errno != EPERM) return errno_error("the owner");
+  // Ordinary users may not set the owner, but often the group, for which the mode is meant.
+  const bool has_group = ::fchown(to, st.st_uid, st.st_gid) == 0 ||
+                         (errno == EPERM && ::fchown(to, static_cast<uid_t>(-1), st.st_gid) == 0);
+  if (!has_group && errno != EPERM) return errno_error("the owner");
   struct stat made{};
   if (::fstat(to, &made) != 0) return errno_error("the new file");
   // Otherwise the default ACL of the directory would limit the mode.

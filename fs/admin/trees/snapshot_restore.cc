@@ -26,6 +26,7 @@ namespace cairn {
 namespace {
 
 constexpr size_t kStemBytesMax = NAME_MAX - 12;  // leaves space for a number
+constexpr auto kSameOwner = static_cast<uid_t>(-1);  // a user may set the group, but not the owner
 constexpr char kRollbackLock[] = ".restoring.lock";
 constexpr char kNewcomers[] = "created-during-rollback";
 
@@ -90,7 +91,9 @@ Result<void> clone_special(const std::filesystem::path& source, const struct sta
   if (is_link) std::filesystem::copy_symlink(source, to, failed);
   if (failed) return errno_error(to.string(), failed);
   if (!is_link && ::mknod(to.c_str(), st.st_mode & S_IFMT, st.st_rdev) != 0) return errno_error(to.string());
-  if (::lchown(to.c_str(), st.st_uid, st.st_gid) != 0 && errno != EPERM) return errno_error(to.string());
+  for (const uid_t owner : {kSameOwner, st.st_uid}) {
+    if (::lchown(to.c_str(), owner, st.st_gid) != 0 && errno != EPERM) return errno_error(to.string());
+  }
   ::lremovexattr(to.c_str(), "system.posix_acl_access");  // if the directory has a default ACL
   if (Result<void> copied = clone_xattrs_by_path(source, to); !copied) return copied;
   if (!is_link && !change_mode_without_following(to, st.st_mode & ACCESSPERMS)) return errno_error(to.string());
