@@ -14,7 +14,7 @@ import time
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_for, wait_for_data
 from support.guests import Guests, close, exports
-from support.tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_directory,
+from support.tree_tools import (ALICE, BOB, MIB, STAFF, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_directory,
                                 make_varied_tree, read, refused, repeating, snapshot_names, start, trash_paths, write)
 
 
@@ -208,6 +208,7 @@ def a_rollback_is_not_alone(cluster):
     assert set(os.listdir(tree)) == names
     cairn("quota", "set", tree, "--files", "50")  # too few for both versions
     cairn("snapshot", "restore", kept)
+    refused("raise the limit", "snapshot", "restore", kept)
 
 
 def a_rollback_keeps_the_settings_below(cluster):
@@ -273,6 +274,20 @@ def a_refused_rollback_leaves_nothing(cluster):
     cairn("trash", "limit", f"{home}/own", "off")
     cairn("quota", "set", f"{home}/own", "--files", "5")
     assert_refused("settings of own", "without")
+
+    # The owner's quota is too small for both versions.
+    team = make_directory(f"{mount}/team", BOB, 0o777)
+    for name in "abc":
+        write(f"{team}/{name}", uid=BOB)
+        os.chown(f"{team}/{name}", BOB, STAFF)
+    before = describe(team)
+    kept = cairn("snapshot", "create", team).strip()
+    cairn("quota", "set", mount, "--user", str(BOB), "--files", "7")
+    cairn("snapshot", "restore", kept)
+    refused("raise the limit", "snapshot", "restore", kept)
+    assert_tree(team, {**before, "": describe(team)[""]})
+    cairn("snapshot", "restore", f"{kept}/a", uid=ALICE, groups=[STAFF])
+    assert os.stat(f"{team}/a").st_gid == STAFF
 
 
 def a_snapshot_is_one_instant(cluster):

@@ -212,9 +212,7 @@ Result<void> set_entries_aside(int live, const std::string& clone, const std::st
   if (!names) return names.error();
   std::erase_if(*names, [&](const auto& name) { return name == clone || name == previous || name == kRollbackLock; });
   Result<OwnedFile> aside = open_below(live, previous);
-  if (!aside) return aside.error();
-  Result<void> done = move_entries(live, aside->fd(), *names);
-  return done ? replace_attributes(live, aside->fd()) : done;
+  return aside ? move_entries(live, aside->fd(), *names) : aside.error();
 }
 
 // Moves the entries of the subdirectory `clone` up into `live`. If running programs have created some of these names
@@ -237,9 +235,11 @@ Result<SnapshotRestored> replace_entries(const MountedDirectory& directory, cons
   const int fd = directory.descriptor();
   const std::string clone = unused_name(clone_stem_for(snapshot), {live, source});
   const std::string previous = unused_name(".before-" + snapshot, {live, source});
-  // This comes before the clone, which may exceed a quota.
+  // `previous` gets its name and its owner first: both need quota, which the clone may exceed.
   if (::mkdirat(fd, previous.c_str(), 0700) != 0) return errno_error(previous);
-  Result<void> done = clone_tree(source, live / clone, directory.progress());
+  const Result<MountedDirectory> aside = directory.below(previous);
+  Result<void> done = aside ? replace_attributes(fd, aside->descriptor()) : aside.error();
+  if (done) done = clone_tree(source, live / clone, directory.progress());
   const Result<MountedDirectory> cloned = done ? directory.below(clone) : done.error();
   // The settings come first, so that no directory is ever in its place without them.
   done = cloned ? settings.apply_to(*cloned) : Result<void>(cloned.error());
@@ -253,8 +253,6 @@ Result<SnapshotRestored> replace_entries(const MountedDirectory& directory, cons
   }
 
   SnapshotRestored restored{.path = live};
-  const Result<MountedDirectory> aside = directory.below(previous);
-  if (!aside) return aside.error();
   const bool has_newcomers = !remove_for_good(directory, clone);
   if (!has_newcomers && remove_for_good(directory, previous)) return restored;  // the directory was empty
   restored.stayed = settings.leave(*aside);
@@ -361,9 +359,12 @@ Result<SnapshotRestored> restore_snapshot(const std::string& typed, const std::s
     if (Result<void> cloned = clone_anything(source, target, progress); !cloned) return cloned.error();
     return SnapshotRestored{.path = target};
   }
-  if (is_real_directory(source) && is_real_directory(target))
-    return restore_directory_in_place(source, target, place->name, progress);
-  return restore_by_exchange(source, target, place->name, progress);
+  const Result<SnapshotRestored> restored = is_real_directory(source) && is_real_directory(target)
+                                                ? restore_directory_in_place(source, target, place->name, progress)
+                                                : restore_by_exchange(source, target, place->name, progress);
+  if (!restored.failed_with(ErrorCode::kQuota)) return restored;
+  return Error(restored.code(), restored.error().context +
+                                    "; a restore keeps the previous content: raise the limit, and run this again");
 }
 
 }  // namespace cairn
