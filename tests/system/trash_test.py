@@ -60,6 +60,16 @@ def a_restore_continues_in_the_restored_directory(cluster):
         assert sorted(os.listdir(top)) == ["a", "b", "sub"] and sorted(os.listdir(f"{top}/sub")) == ["c", "d"]
     cairn("trash", "restore", top, "--all")
     assert os.path.exists(f"{top}/old")
+
+    # Directories outlast the entries below them, even if their own time is shorter.
+    cairn("trash", "set", f"{top}/sub", "2d")
+    for time in ("1h", "0"):
+        cairn("trash", "set", mount, time)
+        run(["rm", "-r", top])
+        left_ms = {entry["path"]: entry["left_ms"] for entry in cairn_json("trash", "list", top)["entries"]}
+        assert left_ms["top"] > 86_400_000, left_ms
+        cairn("trash", "restore", top)
+        assert sorted(os.listdir(f"{top}/sub")) == ["c", "d"]
     assert_consistent(cluster)
 
 

@@ -13,6 +13,8 @@
 namespace cairn {
 namespace {
 
+constexpr size_t kRemovedChildrenReadMax = 1024;  // by one rmdir
+
 // `sign`: 1 or -1.
 void count_trash(Transaction& tx, const TrashRecord& entry, int sign) {
   const auto times = static_cast<uint64_t>(sign);
@@ -140,11 +142,31 @@ InodeRecord new_removed_link(Transaction& tx, InodeId id, const Attributes& file
   return link;
 }
 
+// How long a removed directory stays: at least as long as its subdirectories, which may have longer times. Without it,
+// their entries would have no path. Its own files are read only if the trash is off, because they are many.
+TrashTime trash_time_of_directory(Transaction& tx, InodeId directory) {
+  const CounterRecord& counters = tx.counters();
+  TrashTime time = trash_time(tx, directory);
+  if (!counters.needs_level_12 || counters.trees.trash_entries == 0) return time;
+  const bool is_off = time.ms == 0;
+  const std::string prefix = keys::prefix(keys::Kind::kTrashPlace, directory.value);
+  size_t read = 0;
+  tx.scan(prefix, prefix, [&](std::string_view key, std::string_view value) {
+    const bool has_entries = tx.decoded<TrashPlace>(value).value_or(TrashPlace()).children > 0;
+    const auto child = has_entries || is_off ? tx.inode(InodeId{keys::second_id(key)}) : std::nullopt;
+    if (child && (has_entries || child->attributes.type != FileType::kDirectory))
+      time.ms = std::max(time.ms, child->trash_due_ms - std::min(child->trash_due_ms, counters.log_time_ms));
+    return ++read < kRemovedChildrenReadMax;
+  });
+  return time;
+}
+
 }  // namespace
 
 void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) {
-  const Attributes& a = inode.attributes;
-  const TrashTime time = trash_time(tx, a.type == FileType::kDirectory ? a.inode : removal.place.directory);
+  const TrashTime time = inode.attributes.type == FileType::kDirectory
+                             ? trash_time_of_directory(tx, inode.attributes.inode)
+                             : trash_time(tx, removal.place.directory);
   if (time.ms != 0 && !settings_rest(tx, removal.place.directory)) add_to_trash(tx, inode, removal, time, {});
 }
 
