@@ -182,6 +182,10 @@ Result<void> trash_restore(const TrashArguments& arguments) {
   print_line("restored {} and {}", counted(report->files, "file", "files"),
              counted(report->directories, "directory", "directories"));
   if (selection->older > 0) print_line("{}", about_older_entries(selection->older));
+  if (selection->foreign_files > 0) {
+    print_line("the same removal took {} of other users: only their owners or root can restore those",
+               counted(selection->foreign_files, "file", "files"));
+  }
   if (report->failures.empty()) return {};
   std::fflush(stdout);
   for (const Error& failure : report->failures | std::views::take(kFailuresShownMax))

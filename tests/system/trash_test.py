@@ -245,8 +245,8 @@ def a_closed_directory_stays_closed(cluster):
     run(["rm", "-r", secret])
     refused("only its owner or root", "trash", "restore", secret, uid=ALICE)
     assert os.listdir(team) == []
-    cairn("trash", "restore", secret, uid=BOB)
-    cairn("trash", "restore", team, "secret", uid=ALICE)
+    assert "1 file of other users" in cairn("trash", "restore", secret, uid=BOB)
+    assert "other users" not in cairn("trash", "restore", team, "secret", uid=ALICE)
     found = os.stat(secret)
     assert (found.st_uid, found.st_mode & 0o7777, os.listdir(secret)) == (BOB, 0o2770, ["of alice"])
 

@@ -68,6 +68,16 @@ void sort_by_removal(std::vector<TrashEntry>& entries) {
   std::ranges::sort(entries, {}, [](const TrashEntry& entry) { return std::pair(entry.removed, entry.inode.value); });
 }
 
+// `unlisted`: ListTrashReply::parents. From 0.6.0, it also has the files of other users, if this user has removed them
+// or owns their directory.
+size_t count_foreign_files(const std::vector<TrashEntry>& chosen, const std::vector<TrashEntry>& unlisted) {
+  std::set<uint64_t> removals;
+  for (const TrashEntry& entry : chosen)
+    removals.insert(entry.removal);
+  return static_cast<size_t>(std::ranges::count_if(
+      unlisted, [&](const TrashEntry& entry) { return !entry.directory && removals.contains(entry.removal); }));
+}
+
 }  // namespace
 
 Result<TrashSelection> select_trash(const TrashFilter& filter, const ShowProgress& progress) {
@@ -124,6 +134,7 @@ Result<TrashSelection> select_trash(const TrashFilter& filter, const ShowProgres
     erase_older_entries(selection.chosen, parents, {paths->begin(), paths->end()});
     selection.older = all - selection.chosen.size();
   }
+  selection.foreign_files = count_foreign_files(selection.chosen, trash->parents);
   if (!missing_ids.empty())
     return Error(ErrorCode::kNotFound,
                  fmt::format("no entry has the id {}; 'cairn trash list' shows the ids", *missing_ids.begin()));

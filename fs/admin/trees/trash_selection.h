@@ -27,6 +27,7 @@ struct TrashSelection {
   std::vector<TrashEntry> chosen = {};             // in the order of their removal
   std::vector<TrashEntry> other_directories = {};  // the other removed directories, in the same order
   size_t older = 0;                                // entries that are left out for TrashFilter::with_older
+  size_t foreign_files = 0;                        // of other users, from the same removals as `chosen`
 };
 
 // kNotFound if one of the paths or ids matches nothing.

@@ -35,6 +35,13 @@ TrashEntry place_in_trash(const InodeRecord& inode, const TrashRecord& entry) {
           .under_lock = entry.under_lock};
 }
 
+// Whether the user would miss another user's file after restoring the directory or the removal that had it.
+bool concerns_user(const RecordReader& records, const InodeRecord& file, const TrashRecord& entry, uint32_t uid) {
+  if (entry.removed_by == uid) return true;
+  const std::optional<InodeRecord> directory = records.inode(file.parent);
+  return directory && directory->attributes.uid == uid;
+}
+
 std::vector<InodeId> limited_trees(const RecordReader& records, const InodeRecord& inode) {
   std::vector<InodeId> trees;
   for (AccountId id : accounts_of(records, inode)) {
@@ -180,7 +187,7 @@ Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRe
   const auto add = [&](const InodeRecord& inode, const TrashRecord& entry) {
     const Attributes& a = inode.attributes;
     const bool listed = !entry.restored && (request.user.admin || a.uid == request.user.uid);
-    if (!listed && a.type != FileType::kDirectory) return;
+    if (!listed && a.type != FileType::kDirectory && !concerns_user(records, inode, entry, request.user.uid)) return;
     auto [path, is_new] = paths.try_emplace({inode.parent, entry.root});
     if (is_new) path->second = trash_path(records, inode, entry, request.directory);
     if (!path->second) return;
