@@ -107,6 +107,11 @@ def versions_of_one_path(cluster):
     refused("sub exists", "trash", "restore", home, "sub")
     assert os.listdir(f"{one}/found") == ["here"]
 
+    write(f"{home}/.snapshots")
+    os.unlink(f"{home}/.snapshots")
+    cairn("snapshot", "create", home)
+    refused(".snapshots exists", "trash", "restore", home, ".snapshots")
+
 
 def a_directory_that_was_just_moved_in_has_the_trash(cluster):
     one, two = start(cluster, 2)

@@ -14,6 +14,7 @@
 #include <thread>
 #include <unistd.h>
 
+#include "common/namespace/snapshot_inodes.h"
 #include "fs/admin/files/inode_number.h"
 #include "fs/admin/progress.h"
 #include "fs/admin/trees/clones.h"
@@ -234,6 +235,9 @@ class TrashRestore {
   }
 
   Result<void> restore_entry(const TrashEntry& entry, const RestoreTarget& parent, const std::string& name) {
+    // The masters would accept this name, although it hides the directory's snapshots.
+    if (name == kSnapshotsName && ::faccessat(parent.descriptor.fd(), name.c_str(), F_OK, 0) == 0)
+      return ErrorCode::kExists;
     const InodeId directory = inode_number(parent.path, parent.attributes.st_ino, Symlink::kFollow);
     Result<void> done =
         send({.inode = entry.inode, .new_parent = directory, .new_name = name, .file = entry.file}, parent);
