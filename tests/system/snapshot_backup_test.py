@@ -39,6 +39,7 @@ def backups_read_only_changed_files(cluster):
     make_directory(f"{db}/sub")
     for i in range(20):
         write(f"{db}/sub/file{i}", b"old")
+    run(["setfacl", "-m", "u:1000:rw", f"{db}/sub/file0"])
     wait_for("a later time", lambda: write(f"{db}/newest") or os.stat(f"{db}/newest").st_ctime_ns > os.stat(f"{db}/sub/file19").st_ctime_ns)
 
     for content, expected in ((b"one", set(range(20))), (b"two", {3, 7})):
@@ -55,9 +56,10 @@ def backups_read_only_changed_files(cluster):
     run(["borg", "extract", f"{backup}/borg::{newest}"], env=env, cwd=out["borg"])
     run(["restic", "-r", f"{backup}/restic", "restore", "latest", "--target", out["restic"]], env=env)
     for archive in sorted(glob.glob(f"{backup}/*.tar")):
-        run(["tar", "-g", "/dev/null", "-xf", archive, "-C", out["tar"]])
+        run(["tar", "-g", "/dev/null", "--acls", "--xattrs", "--xattrs-include=*", "-xf", archive, "-C", out["tar"]])
     for restored in (out["borg"] + kept, out["restic"] + kept, out["tar"]):
         run(["diff", "-r", kept, restored])
+        assert "system.posix_acl_access" in os.listxattr(f"{restored}/sub/file0"), restored
 
     for newer in (db, other):
         assert len(run(["diff", "-rq", kept, newer], check=False).stdout.splitlines()) == 2
@@ -74,6 +76,10 @@ def rsync_sees_changes_within_a_second(cluster):
         run(["bash", "-ec", recipe("Take the snapshot", mount) + recipe("rsync", mount, backup)],
             env={"PATH": f"{os.path.abspath(BIN)}:{os.environ['PATH']}"})
         assert read(f"{backup}/db/file") == bytes([version])
+
+    # If the masters are away for a moment, the previous snapshot stays. It must not count as a new backup.
+    job = 'cairn() { [ $2 = delete ] || command cairn "$@"; }\n' + recipe("Take the snapshot", mount) + "true"
+    assert run(["bash", "-c", job], env={"PATH": f"{os.path.abspath(BIN)}:{os.environ['PATH']}"}, check=False).returncode == 1
 
 
 def listings_show_the_same_numbers(cluster):
