@@ -20,10 +20,11 @@ using WriteWay = PageTraffic::WriteWay;
 // again.
 constexpr int kNameAttemptsMax = 50;
 
-// Whether the kernel may have split a write(2) after this WRITE. It does so when a request is full, and after a first
-// page that it has only in part. The pages of a request may be partly used, and their number can be limited.
+// Whether the system call may continue after this WRITE. The kernel splits it after a first page that it has only in
+// part, and when a request is full, which 256 buffers of one byte can do. sendfile(2) and copy_file_range(2) write one
+// pipe at a time, usually 64 KiB.
 bool may_be_split_after(ByteRange written, const KernelPages& pages) {
-  constexpr uint64_t kFullRequestBytesMin = 128 * kKiB;
+  constexpr uint64_t kFullRequestBytesMin = 256;
   return written.end - written.begin >= kFullRequestBytesMin ||
          (written.begin % pages.page_bytes != 0 && written.end % pages.page_bytes == 0);
 }
