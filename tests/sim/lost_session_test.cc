@@ -128,6 +128,21 @@ TEST_P(LostSession, TheCloseOfAChildProcessLeavesTheErrorToOthers) {
   EXPECT_EQ(errno_of([this](FS& fs) { return fs.flush(file_.handle); }), 0);
 }
 
+// Programs ignore errors of fallocate(2), and write the data themselves if copy_file_range(2) fails.
+TEST_P(LostSession, OptionalCallsLeaveTheErrorToOthers) {
+  const auto change = [this](FS::RangeChange how) {
+    return errno_of([&](FS& fs) { return fs.change_range(file_.handle, how, 0, 4096, true, {}); });
+  };
+  const auto prepare = [this](FS& fs) { return fs.prepare_write(file_.handle, [] { return false; }); };
+  const auto copy = [this](FS& fs) { return fs.copy_range(file_.handle, 0, file_.handle, 4, 4, {}); };
+  EXPECT_TRUE(cluster_->run<Result<Attributes>>(0, prepare).value());
+  EXPECT_EQ(change(FS::RangeChange::kAllocate), 0);
+  EXPECT_EQ(change(FS::RangeChange::kPunch), EIO);
+  EXPECT_EQ(cluster_->run<Result<uint64_t>>(0, copy).value().error().as_errno(), EIO);
+  EXPECT_EQ(write(), EIO);
+  EXPECT_EQ(change(FS::RangeChange::kPunch), 0);
+}
+
 TEST_P(LostSession, TheErrorOfALockDoesNotHideLostData) {
   EXPECT_EQ(lock(), EIO);
   EXPECT_EQ(lock(), 0);

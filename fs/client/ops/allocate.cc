@@ -39,8 +39,9 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   if (offset > kMaxFileSizeBytes || length > kMaxFileSizeBytes - offset) co_return Error(ErrorCode::kFileTooBig);
-  Result<void> unseen = client.handles.unseen_error(*handle);
-  if (!unseen) co_return unseen;
+  // Programs ignore errors of this call, so a loss must still be reported by a write or an fsync.
+  const Result<void> unseen = client.handles.peek_error(id);
+  if (!unseen && change != FileSystem::RangeChange::kAllocate) co_return unseen;
   Inode& inode = handle->inode;
   Using use(inode);
   FileWriter& writer = client.files.writer(inode);
@@ -63,8 +64,6 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
     };
     done = co_await client.charges.change_content(inode, end, wanted, allocate);
   }
-  if (!done && !done.failed_with(ErrorCode::kInterrupted))
-    client.handles.error_told(id, done.error());  // unless no caller gets it
   if (offset + length > client.view.seen(inode.attributes).size) co_await client.charges.report_reservation(inode);
   co_return done ? Result<void>() : done.error();
 }

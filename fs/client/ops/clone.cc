@@ -32,6 +32,7 @@ Task<Result<uint64_t>> copy_bytes(Client& client, const Range& from, const Range
     Buffer piece = flatten(*data);
     if (piece.empty()) break;  // the source has become shorter
     uint64_t bytes = piece.size();
+    client.handles.write_may_continue(to.handle, true);  // after an error, programs fall back to write(2)
     Result<void> written = co_await write(client, to.handle, to.offset + done, std::move(piece), to.wanted);
     if (!written) co_return written.error();
     done += bytes;
@@ -99,7 +100,7 @@ Task<Result<uint64_t>> copy_range(Client& client, HandleId from, uint64_t from_o
   if (!source || !target || !target->flags.write) co_return Error(ErrorCode::kBadHandle);
   if (to_offset > kMaxFileSizeBytes || length > kMaxFileSizeBytes - to_offset)
     co_return Error(ErrorCode::kNotSupported);  // the caller then writes, and learns at which byte the limit is
-  Result<void> unseen = client.handles.unseen_error(*target);
+  Result<void> unseen = client.handles.peek_error(to);  // the error stays: programs fall back to writing
   if (!unseen) co_return unseen.error();
   Range read{.handle = from, .inode = source->inode, .offset = from_offset, .wanted = {}};
   Range written{.handle = to, .inode = target->inode, .offset = to_offset, .wanted = std::move(wanted)};

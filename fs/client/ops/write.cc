@@ -79,10 +79,12 @@ Task<Result<uint64_t>> write_at(Client& client, HandleId id, std::optional<uint6
 }
 }  // namespace
 
+// The handle's errors are left alone unless a program waits for the result of a write (`wanted`).
 Task<Result<Attributes>> prepare_write(Client& client, HandleId id, StillWanted wanted) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
-  Result<void> unseen = client.handles.unseen_error_of_write(*handle);
+  Result<void> unseen;
+  if (!wanted || wanted()) unseen = client.handles.unseen_error_of_write(*handle);
   if (!unseen) co_return unseen.error();
   Inode& inode = handle->inode;
   if (const Attributes* attributes = client.view.known(inode.id())) co_return *attributes;

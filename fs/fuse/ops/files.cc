@@ -154,6 +154,12 @@ Task<Result<void>> write_stored(Mount& mount, InodeRef inode, uint64_t handle, u
   co_return Result<void>();
 }
 
+// For fallocate(2) and copy_file_range(2). Their errors do not count as the report of a loss, because programs ignore
+// them, or fall back to write(2).
+Task<Result<void>> drop_privileges(Mount& mount, InodeRef inode, uint64_t handle, Caller caller) {
+  return mount.privileges.drop_before_write(inode, handle, caller, std::nullopt, [] { return false; });
+}
+
 // A read that starts after the answer to a WRITE must not find older pages.
 Task<void> drop_pages_behind(Mount& mount, InodeRef inode, PageTraffic::Write* write) {
   for (;;) {
@@ -338,7 +344,7 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
   InodeRef inode = mount.inodes.get(id);
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, id);
   auto wanted = [&reply] { return reply.wanted(); };
-  Result<void> dropped = co_await mount.privileges.drop_before_write(inode, handle, caller, std::nullopt, wanted);
+  Result<void> dropped = co_await drop_privileges(mount, inode, handle, caller);
   if (!dropped) {
     reply.error(dropped.error());
     co_return;
@@ -368,8 +374,7 @@ Task<void> copy_range(Mount& mount, Reply reply, Copy copy, Caller caller) {
   InodeRef inode = mount.inodes.get(copy.to);
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, copy.to, 0);  // most copies cannot share
   auto wanted = [&reply] { return reply.wanted(); };
-  Result<void> dropped =
-      co_await mount.privileges.drop_before_write(inode, copy.to_handle, caller, std::nullopt, wanted);
+  Result<void> dropped = co_await drop_privileges(mount, inode, copy.to_handle, caller);
   if (!dropped) {
     reply.error(dropped.error());
     co_return;
