@@ -97,7 +97,9 @@ WriterShared Client::writer_dependencies() {
               },
           .lost =
               [this](InodeId inode) {
-                if (Inode* file = inodes.find(inode); file && file->attributes.nlink > 0) inodes.lose_data(*file);
+                // Not for removed files. A file that the previous process has opened may have no attributes yet.
+                Inode* file = inodes.find(inode);
+                if (file && (file->attributes.nlink > 0 || file->attributes.ctime == 0)) inodes.lose_data(*file);
               }};
 }
 

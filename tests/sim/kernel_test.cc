@@ -58,6 +58,20 @@ TEST_F(Kernels, ASyncOfTheMountIncludesStores) {
   EXPECT_EQ("new", read(1, open(1, "/file")));
 }
 
+TEST_F(Kernels, ASyncOfTheMountReportsStoresThatWereLostWithTheSession) {
+  start(settings());
+  const SimKernel::FilePtr file = open(0, "/file");
+  write(0, file, 0, "old");
+  EXPECT_EQ(0, run(0, kernel(0).fsync(file)));
+  EXPECT_EQ(0, run(0, kernel(0).store(file, 0, "new")));
+  cluster_->mount_node(0).pause();
+  cluster_->simulator().run_for(30s);
+  cluster_->mount_node(0).resume();
+  cluster_->simulator().run_for(2s);
+  EXPECT_EQ("old", read(0, file));
+  EXPECT_FALSE(cluster_->run<Result<void>>(0, [](FileSystem& fs) { return fs.sync_mount(kNever); }).value());
+}
+
 TEST_F(Kernels, OneMountSeesWhatItDoes) {
   start(settings());
   EXPECT_EQ(0, run(0, kernel(0).mkdir("/d")));

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/log.h"
 #include "fs/client/client.h"
 
 namespace cairn::ops {
@@ -77,6 +78,13 @@ Task<Result<uint64_t>> write_at(Client& client, HandleId id, std::optional<uint6
     return write_rest(client, id, offset, std::move(data), std::move(wanted), *earlier);
   return write_new(client, id, offset, std::move(data), std::move(wanted), request);
 }
+
+// For dirty pages that do not reach the file's writer. The kernel does not send them again.
+Error pages_lost(Client& client, InodeId inode, uint64_t offset, Error error) {
+  client.for_writers.lost(inode);
+  log_warning("client.pages_not_written", "inode={} offset={} error={}", inode, offset, quoted(error.message()));
+  return error;
+}
 }  // namespace
 
 // The handle's errors are left alone unless a program waits for the result of a write (`wanted`).
@@ -111,9 +119,9 @@ Task<Result<uint64_t>> append(Client& client, HandleId id, Buffer data, StillWan
 Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buffer data) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
-  // The pages may be from a session that has ended. Others may have written them since.
-  if (client.kernel_reset.pending()) co_return session_ended(ErrorCode::kIo);
   Inode& inode = handle->inode;
+  // The pages may be from a session that has ended. Others may have written them since.
+  if (client.kernel_reset.pending()) co_return pages_lost(client, inode.id(), offset, session_ended(ErrorCode::kIo));
   Using use(inode);
   if (FileWriter& writer = client.files.writer(inode); writer.must_decode(offset, data.size())) {
     const Result<void> decoded = co_await writer.decode_for_pages(offset, data.size());
@@ -121,11 +129,12 @@ Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buf
   }
   if (const bool urgent = client.leases.recalling(inode); !client.gate.is_open(urgent)) {
     Result<void> open = co_await client.gate.wait_open(client.for_writers.deadline(), urgent);
-    if (!open) co_return open;
+    if (!open) co_return pages_lost(client, inode.id(), offset, open.error());
   }
   if (!client.handles.find(id)) co_return Error(ErrorCode::kBadHandle);
   const ChangeGate::Inside inside(client.gate);
-  if (client.kernel_reset.pending()) co_return session_ended(ErrorCode::kIo);  // it has ended during the waits
+  // The session may have ended during the waits.
+  if (client.kernel_reset.pending()) co_return pages_lost(client, inode.id(), offset, session_ended(ErrorCode::kIo));
   Result<void> written = co_await client.files.writer(inode).write_pages(offset, std::move(data));
   co_return written;  // the kernel reports errors to programs that sync
 }
