@@ -352,6 +352,10 @@ def a_user_in_a_namespace_of_his_own_is_himself(cluster):
         os.mkdir(folder)
         os.chown(folder, ALICE, ALICE)
     os.chmod(cluster.folder, 0o755)
+    # The name of a program is in /proc/PID/status, like its capabilities.
+    os.symlink(os.path.abspath(CAIRN), f"{own}/CapEff:ffffffff")
+    done = run([f"{own}/CapEff:ffffffff", "trash", "limit", f"{mnt}/home", "1d"], user=ALICE, group=ALICE, extra_groups=[], check=False)
+    assert done.returncode == 1 and "only root" in done.stdout, done.stdout
     certificate = Guests(cluster).certificate("alice")
     for path in [certificate, *(os.path.join(certificate, name) for name in os.listdir(certificate))]:
         os.chown(path, ALICE, ALICE)

@@ -22,7 +22,8 @@ constexpr uint64_t bit(int signal) {
 }
 constexpr uint64_t kStopSignals = bit(SIGINT) | bit(SIGTERM) | bit(SIGQUIT) | bit(SIGHUP);
 
-// Parses the hexadecimal set after "NAME:\t"; 0 if the name is missing.
+// Parses the hexadecimal set after `name`; 0 if that is missing. It must begin with a newline, because the first line
+// has the program's name, which its user chooses. The kernel escapes newlines there.
 uint64_t bit_set(std::string_view status, std::string_view name) {
   size_t at = status.find(name);
   if (at == std::string_view::npos) return 0;
@@ -57,14 +58,14 @@ bool is_gone(int thread) {
 
 // The kernel turns a fatal signal into a SIGKILL for each thread of the process.
 CallerState caller_state_of(std::string_view status) {
-  uint64_t pending = bit_set(status, "SigPnd:") | bit_set(status, "ShdPnd:");
+  uint64_t pending = bit_set(status, "\nSigPnd:") | bit_set(status, "\nShdPnd:");
   if (pending & bit(SIGKILL)) return CallerState::kKilled;
-  uint64_t asked = pending & ~bit_set(status, "SigBlk:") & ~bit_set(status, "SigIgn:") & kStopSignals;
+  uint64_t asked = pending & ~bit_set(status, "\nSigBlk:") & ~bit_set(status, "\nSigIgn:") & kStopSignals;
   return asked != 0 ? CallerState::kAskedToStop : CallerState::kWaits;
 }
 
 bool CallerInfo::is_effective(int thread, int capability) const {
-  return thread > 0 && (bit_set(status_of(thread), "CapEff:") >> capability & 1) != 0;
+  return thread > 0 && (bit_set(status_of(thread), "\nCapEff:") >> capability & 1) != 0;
 }
 
 // Compares the maps (user_namespaces(7)): a process can map all users of this namespace only with a capability over
