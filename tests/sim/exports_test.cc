@@ -243,6 +243,26 @@ TEST_F(Exports, FsyncReportsALocalChangeThatTheMastersRefuse) {
   EXPECT_EQ(cluster.mount_node(1).metrics().counter("cairn_client_journal_differ_total", "").value(), 1);
 }
 
+TEST_F(Exports, ASyncReportsAClosedFileThatLeftTheExportsBeforeItsWriteBack) {
+  SimCluster cluster(66, {.mounts = 2});
+  ASSERT_TRUE(cluster.start());
+  auto tree = std::make_shared<Tree>();
+  ASSERT_TRUE(cluster.run<Result<void>>(1, [&](FileSystem&) { return make_tree(cluster.mount_node(1), tree); }));
+  set(cluster, "/mine");
+  const auto sync = [](FileSystem& fs) { return fs.sync_mount(kNever); };
+  const auto file = cluster.run<Result<OpenFile>>(1, [](FileSystem& fs) { return make_open_file(fs, "f"); }).value();
+  ASSERT_TRUE(file);
+  ASSERT_TRUE(cluster.run<Result<void>>(1, sync).value());
+  const auto write_byte = [&](FileSystem& fs) { return fs.write(file->handle, 0, Buffer::copy_of(std::string("x"))); };
+  ASSERT_TRUE(cluster.run<Result<void>>(1, write_byte).value());
+  ASSERT_TRUE(cluster.run<Result<void>>(1, [&](FileSystem& fs) { return close_file(fs, file->handle); }));
+  cluster.mount_node(1).pause();
+  set(cluster, "/", true);
+  cluster.mount_node(1).resume();
+  cluster.simulator().run_for(2s);
+  EXPECT_FALSE(cluster.run<Result<void>>(1, sync).value());
+}
+
 TEST_F(Exports, AListingFindsAnExportAfterAPageOfHiddenNames) {
   SimCluster cluster(65, {});
   ASSERT_TRUE(cluster.start());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/error_detail.h"
 #include "common/base/log.h"
 #include "fs/client/data/temporary_errors.h"
 #include "fs/client/write/commit_verdict.h"
@@ -155,10 +156,11 @@ void Committer::give_back_unused() {
   if (!unused.empty()) shared_.grants.give_back(unused);
 }
 
+// A file that has only left the exports still exists, so the loss of its data must be reported.
 Task<bool> Committer::is_removed(TimePoint until) {
   GetAttributesRequest request{.inode = inode_.id()};
   auto reply = co_await shared_.master.ask_until(request, until);
-  co_return reply.failed_with(ErrorCode::kStale);
+  co_return reply.failed_with(ErrorCode::kStale) && !detail_of<NotExported>(reply.error());
 }
 
 Committer::Written Committer::written_so_far(WriteErrors::Moment began) const {
