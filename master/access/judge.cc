@@ -80,6 +80,7 @@ Result<Found> read_wanted(const RecordReader& records, const ClientAccess& acces
   if (!found.begins && record->attributes.nlink == 0) {
     const std::optional<OrphanRecord> orphan = records.orphan(want.inode);
     found.held = orphan && std::ranges::count(orphan->holders, session) > 0;
+    found.held_alone = found.held && orphan->holders.size() == 1 && record->trash_due_ms == 0;
   }
   if (const auto acl = record->xattr_count > 0 ? records.xattr(want.inode, kAclAccessName) : std::nullopt) {
     if (Result<PosixAcl> decoded = PosixAcl::decode(*acl)) found.acl = std::move(*decoded);
@@ -133,9 +134,23 @@ Result<void> judge_anywhere(const ClientAccess& access) {
   return Error(ErrorCode::kReadOnly, "all exports for this client are read-only");
 }
 
+static Result<void> judge_by(const ClientAccess& access, const ExportRule& rule, const Want& want, const Found& found) {
+  Result<void> writable = changes(want.need) ? check_writable(rule) : Result<void>();
+  if (writable && found.named) writable = check_writable(*access.rule_of(*found.named));
+  if (!writable) return writable;
+  std::optional<Actor> actor = Actor::of(acts_as(rule));
+  if (!actor) return {};
+  return actor->allows(
+      want,
+      {.inode = found.inode, .acl = found.acl ? &*found.acl : nullptr, .goes = found.goes ? &*found.goes : nullptr});
+}
+
 Result<void> judge(const ClientAccess& access, const Want& want, const Found& found) {
   if (access.nothing()) return nothing_exported();
   const ExportRule* rule = found.begins ? access.rule_of(*found.begins) : nullptr;
+  // The export of such a file is unknown, as after O_TMPFILE. The client could create an equal one in any export.
+  const auto permits = [&](const auto& one) { return bool{judge_by(access, one.second, want, found)}; };
+  if (!rule && found.held_alone && std::ranges::any_of(access.rules(), permits)) return {};
   if (!rule && found.held) {  // its former directory may be gone, too
     auto read_only = std::ranges::find_if(access.rules(), [](const auto& one) { return one.second.read_only; });
     rule = read_only != access.rules().end() ? &read_only->second : &access.rules().begin()->second;
@@ -145,14 +160,7 @@ Result<void> judge(const ClientAccess& access, const Want& want, const Found& fo
     return Error(ErrorCode::kReadOnly, "this directory is not exported, it only leads to an export");
   }
   if (!rule) return not_exported(want.inode);
-  Result<void> writable = changes(want.need) ? check_writable(*rule) : Result<void>();
-  if (writable && found.named) writable = check_writable(*access.rule_of(*found.named));
-  if (!writable) return writable;
-  std::optional<Actor> actor = Actor::of(acts_as(*rule));
-  if (!actor) return {};
-  return actor->allows(
-      want,
-      {.inode = found.inode, .acl = found.acl ? &*found.acl : nullptr, .goes = found.goes ? &*found.goes : nullptr});
+  return judge_by(access, *rule, want, found);
 }
 
 Result<void> judge_trash(const Machine& machine, ReadMode mode, const ClientAccess& access,

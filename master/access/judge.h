@@ -28,6 +28,7 @@ struct Found {
   MaybeInode begins;               // top directory of the export that contains it
   bool leads = false;              // a directory above an export
   bool held = false;               // has no name any more, but this session has it open
+  bool held_alone = false;         // and no other session can reach it
   bool placed = false;             // its record names its only directory; ClientRights::Client::admitted is ignored
   std::optional<Attributes> goes;  // the inode that Want::name refers to, if the directory is sticky
   MaybeInode named;                // the export whose top directory has Want::name

@@ -401,6 +401,14 @@ def an_inner_export_keeps_its_rule(cluster):
             change()
     with fails(errno.EROFS):
         os.mkdir(f"{top}/back/new")
+    # A read-only export elsewhere does not affect an open file whose directory is removed.
+    work = f"{os.path.dirname(top)}/work"
+    os.mkdir(work)
+    with open(f"{work}/scratch", "wb", buffering=0) as f:
+        os.unlink(f.name)
+        os.rmdir(work)
+        f.write(b"text")
+        os.fsync(f.fileno())
     assert "exported read-only" in run([CAIRN, "trash", "empty", top], check=False).stdout
     assert "secret" in run([CAIRN, "trash", "list", top]).stdout
 
