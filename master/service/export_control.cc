@@ -16,6 +16,7 @@ namespace cairn {
 
 namespace {
 constexpr size_t kGroupsMax = 64;
+constexpr Duration kReportsWait = std::chrono::seconds(15);  // by then, the sessions of dead mounts have ended
 constexpr Duration kWriteBackWait = std::chrono::seconds(5);
 constexpr Duration kForgetWait = std::chrono::seconds(2);
 
@@ -67,7 +68,7 @@ ExportRules with_present_paths(const RecordReader& records, ExportRules rules) {
 }
 }  // namespace
 
-Task<Result<void>> ExportControl::find_directory(ExportRule& rule) {
+Task<Result<void>> ExportControl::find_directory(ExportRule& rule, std::optional<TimePoint> reports_until) {
   std::string path;
   InodeId found = kRootInode;
   for (size_t begin = 0; begin < rule.path.size();) {
@@ -77,6 +78,7 @@ Task<Result<void>> ExportControl::find_directory(ExportRule& rule) {
     if (name.empty() || name == ".") continue;
     if (name == "..") co_return Error(ErrorCode::kInvalid, rule.path + ": the path of an export must not contain '..'");
     path += "/" + name;
+    if (reports_until) (void)co_await recalls_.wait_written(found, SessionId(), *reports_until);
     auto ask = [found, name](Machine& machine, ReadMode mode) { return machine.lookup(found, name, mode); };
     Result<EntryReply> entry = co_await core_.read(std::move(ask));
     if (!entry) co_return entry.error().in(path);
@@ -113,17 +115,21 @@ Task<ExportControl::Concerned> ExportControl::concerned(std::shared_ptr<const Ex
 Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request) {
   SetExportReply reply;
   ExportRule& rule = request.rule;
-  const std::shared_ptr<const ExportRules> before = core_.machine().exports();
   if (!rule.client.empty()) {
     Result<void> able = core_.require(Ability::kAccessRules);
+    const TimePoint reports_until = core_.world().clock().now() + kReportsWait;
+    // A new leader cannot recall leases that have not been reported yet. Their mounts would keep the old rights.
+    if (able) able = co_await sessions_.wait_reclaimed(reports_until);
     if (!able) co_return able.error();
+    const std::shared_ptr<const ExportRules> before = core_.machine().exports();
     Result<void> right = request.remove ? Result<void>() : check_client(rule.client);
     if (!right) co_return right.error();
     if (rule.groups.size() > kGroupsMax) co_return Error(ErrorCode::kInvalid, "an export can list at most 64 groups");
     if (!rule.rate.is_valid()) co_return Error(ErrorCode::kInvalid, "use a limit of at least 64 KiB per second");
     if (rule.rate.any() && !core_.machine().counters().needs_level_11) co_return missing_ability(Ability::kRateLimits);
     const ExportRules rules = before ? *before : ExportRules{open_to_all()};
-    const Result<void> found = co_await find_directory(rule);
+    const std::optional<TimePoint> for_names = rule.directory ? std::nullopt : std::optional(reports_until);
+    const Result<void> found = co_await find_directory(rule, for_names);
     // A rule can also be removed by its former path, unless the directory that is there now has one.
     const bool has_rule = found && std::ranges::any_of(rules, [&](const auto& one) { return one.same_place(rule); });
     auto former = std::ranges::find_if(
@@ -172,7 +178,7 @@ Task<Result<void>> ExportControl::follow_restored(InodeId removed, InodeId resto
   for (const ExportRule& old : *rules) {
     if (old.directory != removed) continue;
     SetExportRequest request{.rule = old};
-    const Result<void> found = co_await find_directory(request.rule);
+    const Result<void> found = co_await find_directory(request.rule, std::nullopt);
     if (found.failed_with(ErrorCode::kNotFound) || found.failed_with(ErrorCode::kNotDirectory)) continue;
     if (!found) co_return found;
     if (request.rule.directory != restored) continue;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "common/proto/messages.h"
@@ -27,8 +28,9 @@ class ExportControl {
 
  private:
   // Finds the directory at ExportRule::path, and changes the path to the form "/a/b". Follows no symlinks, because they
-  // may lead anywhere.
-  Task<Result<void>> find_directory(ExportRule& rule);
+  // may lead anywhere. `reports_until`: waits for mounts to report the names that they have just changed on the path.
+  // follow_restored() must not, because its mount may be waiting for the reply.
+  Task<Result<void>> find_directory(ExportRule& rule, std::optional<TimePoint> reports_until);
   // The sessions that a change of the export rules affects.
   struct Concerned {
     std::vector<Recalls::Holding> less, more;  // sessions that lose rights, and others

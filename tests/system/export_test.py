@@ -7,6 +7,7 @@ import fcntl
 import json
 import os
 import re
+import signal
 import stat
 import subprocess
 import time
@@ -42,6 +43,21 @@ def read(path):
 
 def as_user(uid, *command):
     subprocess.run(command, user=uid, group=uid, extra_groups=[], check=True, timeout=PATIENCE)
+
+
+def stop(cluster, process):
+    cluster.stopped.add(process)
+    os.kill(process, signal.SIGSTOP)
+    return process
+
+
+def change_and_continue(cluster, process, *words):
+    """Runs `cairn export`, which must wait for the stopped process of a mount."""
+    with subprocess.Popen([CAIRN, "export", *words, "--master", cluster.masters()], stdout=subprocess.DEVNULL) as command:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            command.wait(0.4)
+        os.kill(process, signal.SIGCONT)
+    assert command.returncode == 0
 
 
 def a_client_sees_what_is_exported_to_it(cluster):
@@ -340,6 +356,15 @@ def what_is_open_stays_so_with_the_next_master(cluster):
     assert read(f"{guest}/made") == b"before and after"
     assert sorted(os.listdir(guest)) == ["made", "old"]
 
+    # The new leader gets a change before the mount has reported its leases.
+    assert read(f"{guest}/old") == b"old and after"
+    process = stop(cluster, int(cluster.mount_pids(guest)["pid"]))
+    cluster.kill("master")
+    cluster.start("master")
+    exports(cluster, "list")
+    change_and_continue(cluster, process, "remove", "/d", "--client", "guest")
+    wait_for_data("the end of the access", lambda: not os.path.exists(f"{guest}/old"))
+
 
 def a_user_in_a_namespace_of_his_own_is_himself(cluster):
     cluster.up()
@@ -468,6 +493,16 @@ def rights_follow_a_directory_that_moves(cluster):
     run([CAIRN, "sync", mnt])
     assert listed() == [("/old/team", True)]
     exports(cluster, "remove", "/old/team", "--client", "guest")
+
+    # The mount has not yet reported that the path leads to another directory.
+    process = int(cluster.mount_pids(mnt)["pid"])
+    os.makedirs(f"{mnt}/fresh/team")
+    run([CAIRN, "sync", mnt])
+    os.rename(f"{mnt}/fresh/team", f"{mnt}/fresh/private")
+    os.mkdir(f"{mnt}/fresh/team")
+    change_and_continue(cluster, stop(cluster, process), "add", "/fresh/team", "--client", "guest")
+    run([CAIRN, "sync", mnt])
+    assert listed() == [("/fresh/team", False)]
 
 
 def wrong_words_are_explained(cluster):
