@@ -66,6 +66,13 @@ ExportRules with_present_paths(const RecordReader& records, ExportRules rules) {
   }
   return rules;
 }
+
+// The path of a directory that has returned from the trash to the place of `removed`. Empty if it is elsewhere.
+Result<std::string> path_of_returned(const RecordReader& records, InodeId removed, InodeId restored) {
+  const std::optional<InodeRecord> old = records.inode(removed);
+  uint64_t budget = kEntriesSearchedMax;
+  return old && old->parent == restored ? search_export_path(records, restored, budget) : std::string();
+}
 }  // namespace
 
 Task<Result<void>> ExportControl::find_directory(ExportRule& rule, std::optional<TimePoint> reports_until) {
@@ -177,7 +184,14 @@ Task<Result<void>> ExportControl::follow_restored(InodeId removed, InodeId resto
   if (!rules) co_return Result<void>();
   for (const ExportRule& old : *rules) {
     if (old.directory != removed) continue;
+    auto ask = [removed, restored](Machine& machine) {
+      return machine.read(ReadMode::kMayBlock,
+                          [&](const RecordReader& records) { return path_of_returned(records, removed, restored); });
+    };
+    const Result<std::string> path = co_await core_.read_blocking(std::move(ask));
+    if (!path) co_return path.error();
     SetExportRequest request{.rule = old};
+    if (!path->empty()) request.rule.path = *path;  // it may have been moved since the rule was set
     const Result<void> found = co_await find_directory(request.rule, std::nullopt);
     if (found.failed_with(ErrorCode::kNotFound) || found.failed_with(ErrorCode::kNotDirectory)) continue;
     if (!found) co_return found;

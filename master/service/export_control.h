@@ -23,7 +23,8 @@ class ExportControl {
 
   // Without a client in the rule, only returns the rules.
   Task<Result<SetExportReply>> set_export(SetExportRequest request);
-  // A directory returns from the trash as a new inode. Moves its rules there, if it has their path again. Repeatable.
+  // A directory returns from the trash as a new inode. Moves its rules there, if it has its last path or theirs.
+  // Repeatable.
   Task<Result<void>> follow_restored(InodeId removed, InodeId restored);
 
  private:

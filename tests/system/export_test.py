@@ -416,6 +416,9 @@ def an_inner_export_keeps_its_rule(cluster):
     exports(cluster, "add", "/top/back", "--client", "guest", "--read-only")
     os.rmdir(f"{mnt}/top/back")
     run([CAIRN, "trash", "restore", f"{mnt}/top", f"{mnt}/top/back"])
+    os.rename(f"{mnt}/top/back", f"{mnt}/top/renamed")
+    os.rmdir(f"{mnt}/top/renamed")
+    run([CAIRN, "trash", "restore", f"{mnt}/top", f"{mnt}/top/renamed"])
     cluster.umount(mnt)  # so that the guest gets exclusive leases
     top = Guests(cluster).mount("guest") + "/top"
     for i in range(60):
@@ -425,7 +428,7 @@ def an_inner_export_keeps_its_rule(cluster):
         with fails(errno.EROFS):
             change()
     with fails(errno.EROFS):
-        os.mkdir(f"{top}/back/new")
+        os.mkdir(f"{top}/renamed/new")
     # A read-only export elsewhere does not affect an open file whose directory is removed.
     work = f"{os.path.dirname(top)}/work"
     os.mkdir(work)
