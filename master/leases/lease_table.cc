@@ -345,18 +345,31 @@ Lease LeaseTable::make_exclusive(ChangeId change, SessionId session, InodeId ino
   std::optional<SessionId> exclusive = exclusive_holder(inode);
   if (exclusive) return lease(*exclusive == session, true);
   bool known = changes_.contains(change);
-  if (!known || !no_others(change, inode) || others_share(session, inode) ||
+  if (!known || !no_others(change, inode) || others_share(session, inode) || withheld(session) ||
       exclusive_of(session) >= options_.session_max)
     return lease(false);
   return give_exclusive(session_of(session), inode);
 }
 
-Lease LeaseTable::make_exclusive_new(SessionId session, InodeId inode) {
+Lease LeaseTable::make_exclusive_new(SessionId session, InodeId inode, bool used) {
   std::optional<SessionId> exclusive = exclusive_holder(inode);
   if (exclusive) return lease(*exclusive == session, true);
+  if (!used && withheld(session)) return lease(false);
   if (changing_.contains(inode) || others_share(session, inode) || exclusive_of(session) >= options_.session_max)
     return lease(false);
   return give_exclusive(session_of(session), inode);
+}
+
+LeaseTable::Withholding LeaseTable::withhold(SessionId session) {
+  std::erase_if(withheld_, [](const auto& one) { return one.second.expired(); });
+  Withholding withholding = withheld_[session].lock();
+  if (!withholding) withheld_[session] = withholding = std::make_shared<const SessionId>(session);
+  return withholding;
+}
+
+bool LeaseTable::withheld(SessionId session) const {
+  const auto found = withheld_.find(session);
+  return found != withheld_.end() && !found->second.expired();
 }
 
 Lease LeaseTable::exclusive_of(SessionId session, InodeId inode) {

@@ -127,12 +127,18 @@ class LeaseTable {
   // ---- exclusive
   // Grants the exclusive lease, which replaces the session's shared one. Call it before end_change(), when the change's
   // recalls are answered. Duration 0 if the session has an unanswered recall of the inode. Unless it has the lease
-  // already, also if another session has a lease, no_others() is false, or it has `session_max` exclusive leases.
+  // already, also if another session has a lease, no_others() is false, it is withheld(), or has `session_max` of them.
   Lease make_exclusive(ChangeId change, SessionId session, InodeId inode);
   // Grants the exclusive lease of an inode that was just created, or read with a shared lease. Unless the session has
   // it already, duration 0 if another session has a lease, any session (even this one) is changing the inode, or this
-  // session has `session_max` exclusive leases. Does not check for unanswered recalls.
-  Lease make_exclusive_new(SessionId session, InodeId inode);
+  // session is withheld() or has `session_max` exclusive leases. Does not check for unanswered recalls. `used`: the
+  // session has created the inode in a journal, and already relies on the lease, so it is not withheld.
+  Lease make_exclusive_new(SessionId session, InodeId inode, bool used = false);
+  // The session gets no further exclusive leases while the result exists. So a write-back of all its changes can end
+  // although its programs keep writing. The result may outlive the table.
+  using Withholding = std::shared_ptr<const SessionId>;
+  [[nodiscard]] Withholding withhold(SessionId session);
+  bool withheld(SessionId session) const;
   // Returns the session's exclusive lease with a new number. Duration 0: it has none, or has an unanswered recall of
   // the inode, of any kind.
   Lease exclusive_of(SessionId session, InodeId inode);
@@ -265,6 +271,7 @@ class LeaseTable {
   std::vector<uint32_t> free_numbers_;
   std::map<ChangeId, Change> changes_;
   FlatMap<InodeId, std::vector<ChangeId>> changing_;
+  std::map<SessionId, std::weak_ptr<const SessionId>> withheld_;
 };
 
 }  // namespace cairn

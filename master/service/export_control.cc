@@ -100,7 +100,7 @@ Task<Result<void>> ExportControl::find_directory(ExportRule& rule, std::optional
 }
 
 Task<ExportControl::Concerned> ExportControl::concerned(std::shared_ptr<const ExportRules> before,
-                                                        std::shared_ptr<const ExportRules> after) {
+                                                        std::shared_ptr<const ExportRules> after, Listed listed) {
   std::vector<std::pair<SessionId, ClientName>> clients;
   for (const auto& [session, owner] : sessions_.owners()) {
     if (owner.role == PeerRole::kClient)
@@ -112,11 +112,35 @@ Task<ExportControl::Concerned> ExportControl::concerned(std::shared_ptr<const Ex
     if (!change.any()) continue;
     if (change.other_name()) all.other_name.push_back(session);
     Recalls::Holding holding{.session = session, .inodes = {}};
-    holding.inodes = co_await change.concerned(leases_.inodes_of(session));
+    std::vector<InodeId> held = listed == Listed::kOpen        ? open_files_.all_of(session)
+                                : listed == Listed::kExclusive ? leases_.exclusive_inodes_of(session)
+                                                               : leases_.inodes_of(session);
+    holding.inodes = co_await change.concerned(std::move(held));
     const bool less = co_await change.takes_away();
     (less ? all.less : all.more).push_back(std::move(holding));
   }
   co_return all;
+}
+
+// Repeats, because a session gets the leases of its new files only when it reports them.
+Task<std::vector<LeaseTable::Withholding>> ExportControl::write_back(std::shared_ptr<const ExportRules> before,
+                                                                     std::shared_ptr<const ExportRules> after) {
+  const TimePoint deadline = core_.world().clock().now() + kWriteBackWait;
+  std::vector<LeaseTable::Withholding> withheld;
+  for (bool first = true; core_.world().clock().now() < deadline; first = false) {
+    Concerned mounts = co_await concerned(before, after, Listed::kExclusive);
+    if (first) {
+      for (const Recalls::Holding& mount : mounts.less)
+        withheld.push_back(leases_.withhold(mount.session));
+    }
+    std::erase_if(mounts.less, [](const Recalls::Holding& mount) { return mount.inodes.empty(); });
+    if (mounts.less.empty() && !first) break;
+    co_await recalls_.wait_written_back(std::move(mounts.less), deadline);
+  }
+  // Stores into mappings are written back only when the whole lease is recalled.
+  Concerned mounts = co_await concerned(before, after, Listed::kOpen);
+  co_await recalls_.take_back(std::move(mounts.less), deadline);
+  co_return withheld;
 }
 
 Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request) {
@@ -146,13 +170,12 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
     } else if (!found) {
       co_return found.error();
     }
-    // Sessions that lose rights must first be able to write back what they have written under the old rules.
     auto after = std::make_shared<const ExportRules>(changed(rules, rule, request.remove));
-    Concerned mounts = co_await concerned(before, std::move(after));
-    co_await recalls_.wait_written_back(std::move(mounts.less), core_.world().clock().now() + kWriteBackWait);
+    std::vector<LeaseTable::Withholding> withheld = co_await write_back(before, std::move(after));
     const std::string place = rule.path;
     const std::string client = rule.client;
     Result<ReplyBody> done = co_await core_.propose(SetExport{.rule = std::move(rule), .remove = request.remove});
+    withheld.clear();
     if (done.failed_with(ErrorCode::kNotFound))
       co_return Error(ErrorCode::kNotFound, place + " is not exported to " + client + ": see 'cairn export list'");
     if (done.failed_with(ErrorCode::kNoSpace))
@@ -160,7 +183,7 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
     if (!done) co_return done.error();
     log_warning("master.export_set", "path={} client={} removed={}", quoted(place), quoted(client), request.remove);
     // The new rules apply to requests from here on. Recall what mounts have cached under the old ones.
-    mounts = co_await concerned(before, core_.machine().exports());
+    Concerned mounts = co_await concerned(before, core_.machine().exports(), Listed::kLeased);
     for (SessionId session : mounts.other_name)
       sessions_.has_other_name(session);
     reply.sessions = static_cast<uint32_t>(mounts.less.size());

@@ -19,7 +19,7 @@ namespace cairn {
 class ExportControl {
  public:
   ExportControl(MasterCore& core, Sessions::Kept& kept, Sessions& sessions)
-      : core_(core), leases_(kept.leases), recalls_(kept.recalls), sessions_(sessions) {}
+      : core_(core), leases_(kept.leases), open_files_(kept.open_files), recalls_(kept.recalls), sessions_(sessions) {}
 
   // Without a client in the rule, only returns the rules.
   Task<Result<SetExportReply>> set_export(SetExportRequest request);
@@ -37,10 +37,16 @@ class ExportControl {
     std::vector<Recalls::Holding> less, more;  // sessions that lose rights, and others
     std::vector<SessionId> other_name;         // sessions that then act as another user
   };
-  Task<Concerned> concerned(std::shared_ptr<const ExportRules> before, std::shared_ptr<const ExportRules> after);
+  enum class Listed : uint8_t { kLeased, kExclusive, kOpen };  // which of their inodes
+  Task<Concerned> concerned(std::shared_ptr<const ExportRules> before, std::shared_ptr<const ExportRules> after,
+                            Listed listed);
+  // Lets the sessions that lose rights write back. They begin no further writes while the result exists.
+  Task<std::vector<LeaseTable::Withholding>> write_back(std::shared_ptr<const ExportRules> before,
+                                                        std::shared_ptr<const ExportRules> after);
 
   MasterCore& core_;
-  const LeaseTable& leases_;
+  LeaseTable& leases_;
+  const OpenFiles& open_files_;
   Recalls& recalls_;
   Sessions& sessions_;
 };

@@ -13,6 +13,7 @@ namespace cairn {
 namespace {
 constexpr ptrdiff_t kMovedLeasesAtOnce = 1000;  // on the loop, if the records are in memory
 constexpr Duration kMoveRecallWait = std::chrono::seconds(2);
+constexpr int kMoveRoundsMax = 16;  // of write-backs; the mover itself keeps the lease of the moved directory
 
 struct MovedDirectory {
   InodeId inode;
@@ -122,20 +123,35 @@ Task<Result<ExportMoves::Effects>> ExportMoves::prepare(SessionId by, RenameOp r
     if (!more) co_return more;
     std::ranges::move(*more, std::back_inserter(*effects));
   }
-  // Twice, because a session gets the leases of its new files only when it reports them.
-  for (int round = 0; round < 2; ++round) {
+  // Repeat, because a session gets the leases of its new files only when it reports them. Writers get no others until
+  // the move is over, except in the first round: that one may be slow, and their other programs would wait.
+  for (int round = 0; round < kMoveRoundsMax; ++round) {
     std::vector<Recalls::Holding> writers;
-    for (const Effect& effect : *effects) {
+    for (Effect& effect : *effects) {
       if (!effect.tree) continue;
       std::vector<InodeId> held = co_await keep_within(leases_.exclusive_inodes_of(effect.session), effect.tree);
       if (effect.session == by) std::erase(held, effect.tree);  // its answer could wait for this rename
       if (!held.empty()) writers.push_back({effect.session, std::move(held)});
     }
     if (writers.empty()) break;
+    std::set<SessionId> sessions;
+    for (const Recalls::Holding& writer : writers)
+      sessions.insert(writer.session);
     co_await recalls_.wait_written_back(std::move(writers), deadline);
     if (core_.world().clock().now() >= deadline)
       co_return Error(ErrorCode::kOverload, "other mounts are still writing their data back");
+    for (Effect& effect : *effects) {
+      if (sessions.contains(effect.session)) effect.withholding = leases_.withhold(effect.session);
+    }
   }
+  // Stores into mappings are written back only when the whole lease is recalled.
+  std::vector<Recalls::Holding> open;
+  for (const Effect& effect : *effects) {
+    if (!effect.tree) continue;
+    std::vector<InodeId> files = co_await keep_within(open_files_.all_of(effect.session), effect.tree);
+    if (!files.empty()) open.push_back({effect.session, std::move(files)});
+  }
+  co_await recalls_.take_back(std::move(open), std::min(deadline, core_.world().clock().now() + kMoveRecallWait));
   co_return effects;
 }
 

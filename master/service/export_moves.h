@@ -17,12 +17,13 @@ namespace cairn {
 class ExportMoves {
  public:
   ExportMoves(MasterCore& core, Sessions::Kept& kept, Sessions& sessions)
-      : core_(core), leases_(kept.leases), recalls_(kept.recalls), sessions_(sessions) {}
+      : core_(core), leases_(kept.leases), open_files_(kept.open_files), recalls_(kept.recalls), sessions_(sessions) {}
 
   struct Effect {
     SessionId session;
-    InodeId tree;               // its leases in this directory and below become wrong; 0: none
-    std::vector<InodeId> ways;  // these directories are not exported to it, and show other names afterwards
+    InodeId tree;                         // its leases in this directory and below become wrong; 0: none
+    std::vector<InodeId> ways;            // these directories are not exported to it, and show other names afterwards
+    LeaseTable::Withholding withholding;  // set if it was writing in `tree`
   };
   using Effects = std::vector<Effect>;
 
@@ -42,7 +43,8 @@ class ExportMoves {
   Task<std::vector<InodeId>> keep_within(std::vector<InodeId> inodes, InodeId tree);
 
   MasterCore& core_;
-  const LeaseTable& leases_;
+  LeaseTable& leases_;
+  const OpenFiles& open_files_;
   Recalls& recalls_;
   Sessions& sessions_;
   std::set<SessionId> moved_;

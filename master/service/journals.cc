@@ -78,7 +78,7 @@ Result<void> Journals::claim(SessionId session, const Objects& objects) {
   for (const Affected& entry : objects) {
     // Skip numbers that the session does not own: the machine refuses them, or has applied this journal before.
     if (!entry.made || !record->numbers.has(entry.made)) continue;
-    if (leases_.make_exclusive_new(session, entry.made).duration_ms == 0)
+    if (leases_.make_exclusive_new(session, entry.made, true).duration_ms == 0)
       return Error(ErrorCode::kOverload, "session " + to_string(session) + " has too many exclusive leases");
   }
   return {};

@@ -10,6 +10,10 @@ namespace cairn {
 namespace {
 // Readers of a file wait at least so long for data that a dead writer had made durable but not committed.
 constexpr Duration kRecoveryWait = std::chrono::seconds(3);
+
+Error exports_are_changing() {
+  return {ErrorCode::kOverload, "the exports of this mount are changing"};
+}
 }  // namespace
 
 MetaLeases::MetaLeases(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, CloneFiller& clones,
@@ -83,7 +87,7 @@ Task<Result<void>> MetaLeases::take_turn(SessionId session, InodeId directory, T
   if (!takes || leases_.exclusive_of(session, directory).duration_ms != 0) co_return Result<void>();
   const Result<Writers::Ticket> ticket = co_await writers_.enter(session, directory, deadline);
   if (!ticket) co_return ticket.error();
-  if (!claims_.allows_now(session, directory)) co_return Result<void>();
+  if (!claims_.allows_now(session, directory) || leases_.withheld(session)) co_return Result<void>();
   Result<Lease> lease = co_await acquire(session, directory, deadline, true);
   co_return lease || lease.failed_with(ErrorCode::kNotSupported) ? Result<void>() : Result<void>(lease.error());
 }
@@ -175,6 +179,7 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
     if (!able) co_return able.error();
     if (!all_lend(inode)) co_return Error(ErrorCode::kNotSupported, "a mount of version 0.1.0 uses this directory");
   }
+  if (leases_.withheld(session)) co_return exports_are_changing();  // before other mounts lose their leases
   Recalls::Change change = recalls_.begin(session, {{.inode = inode, .kind = RecallKind::kExclusive, .name = {}}});
   Result<void> asked = co_await recalls_.ask_all(change.id(), deadline);
   if (!asked) co_return asked.error();
@@ -190,6 +195,7 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
   able = sessions_.check(session);
   if (!able) co_return able.error();
   Lease lease = leases_.make_exclusive(change.id(), session, inode);
+  if (lease.duration_ms == 0 && leases_.withheld(session)) co_return exports_are_changing();
   if (lease.duration_ms == 0) co_return Error(ErrorCode::kOverload, "this mount has too many exclusive leases");
   unheld_.taken(inode);
   if (turn) turns_.began(inode);

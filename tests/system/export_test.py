@@ -5,11 +5,13 @@ import contextlib
 import errno
 import fcntl
 import json
+import mmap
 import os
 import re
 import signal
 import stat
 import subprocess
+import threading
 import time
 
 from local_cluster import CAIRN, PATIENCE, device_for_everybody, main, run, wait_for, wait_for_data
@@ -241,6 +243,45 @@ def what_was_written_before_is_kept(cluster):
     assert read(f"{mnt}/shared/closed") == b"closed"
     with fails(errno.EROFS, errno.EIO):
         write(f"{theirs}/log", b"more")
+
+
+def a_busy_writer_loses_nothing(cluster):
+    cluster.up()
+    mnt = cluster.mount()
+    os.mkdir(f"{mnt}/shared")
+    close(cluster)
+    exports(cluster, "add", "/shared", "--client", "guest")
+    theirs = Guests(cluster).mount("guest", subdir="shared")
+    # Start the command now, because a new process closes inherited descriptors, which writes mappings back.
+    narrow = subprocess.Popen(["sh", "-c", 'read line && exec "$@"', "sh", CAIRN, "export", "add", "/shared", "--client", "guest", "--read-only",
+                               "--master", cluster.masters()], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
+
+    def write_until_refused(directory, closed):
+        with contextlib.suppress(OSError):
+            while True:
+                with open(os.open(str(len(closed)), os.O_CREAT | os.O_WRONLY, dir_fd=directory), "wb", buffering=0) as f:
+                    f.write(b"text")
+                closed.append(str(len(closed)))
+                os.fstatvfs(directory)  # asks the masters, which keeps the number of files small
+
+    for change, place in ((lambda: os.rename(f"{mnt}/shared/job", f"{mnt}/job"), f"{mnt}/job"),
+                          (lambda: narrow.communicate(b"\n", PATIENCE), f"{mnt}/shared/job")):
+        os.mkdir(f"{theirs}/job")
+        write(f"{theirs}/job/mapped", b"old.")
+        directory, closed = os.open(f"{theirs}/job", os.O_RDONLY), []
+        writer = threading.Thread(target=write_until_refused, args=(directory, closed), daemon=True)
+        mapped = os.open(f"{theirs}/job/mapped", os.O_RDWR)
+        with mmap.mmap(mapped, 0) as mapping:
+            mapping[:] = b"text"
+            writer.start()
+            wait_for("some files", lambda closed=closed: len(closed) > 10)
+            change()
+            writer.join(PATIENCE)
+        with contextlib.suppress(OSError):  # the file is out of reach
+            os.close(mapped)
+        os.close(directory)
+        assert not writer.is_alive()
+        assert [name for name in [*closed, "mapped"] if read(f"{place}/{name}") != b"text"] == []
 
 
 def root_of_a_guest_is_not_root(cluster):
@@ -534,7 +575,8 @@ def wrong_words_are_explained(cluster):
 if __name__ == "__main__":
     hide_other_mounts()
     main([a_client_sees_what_is_exported_to_it, a_change_disturbs_only_what_it_takes_away, without_an_export_calls_fail_at_once,
-          a_file_keeps_its_rights_with_its_last_name, what_was_written_before_is_kept, root_of_a_guest_is_not_root, a_guest_is_as_fast_as_others,
+          a_file_keeps_its_rights_with_its_last_name, what_was_written_before_is_kept, a_busy_writer_loses_nothing,
+          root_of_a_guest_is_not_root, a_guest_is_as_fast_as_others,
           what_is_open_stays_so_with_the_next_master, a_user_in_a_namespace_of_his_own_is_himself, an_inner_export_keeps_its_rule,
           rights_follow_a_directory_that_moves,
           wrong_words_are_explained], tcp=True)
