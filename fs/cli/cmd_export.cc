@@ -1,5 +1,6 @@
 // cairn export: the directories that clients may use, and their rights there.
 #include <algorithm>
+#include <filesystem>
 #include <fmt/format.h>
 #include <memory>
 #include <string>
@@ -62,15 +63,37 @@ void print_rules(ClusterId cluster, const ExportRules& rules, bool json) {
   table.print();
 }
 
+bool is_at_or_below(const std::string& path, const std::string& top) {
+  const auto normal = [](const std::string& one) { return std::filesystem::path("/" + one + "/").lexically_normal(); };
+  return normal(path).native().starts_with(normal(top).native());
+}
+
+// Whether a client still sees the directory of a removed export, but only the path to another export in it.
+bool looks_emptied(const ExportRules& rules, const ExportRule& removed) {
+  return std::ranges::any_of(rules, [&](const ExportRule& inner) {
+    const auto covers = [&](const ExportRule& outer) {
+      const bool applies = outer.client == inner.client || outer.client == "*";
+      return outer.directory && applies && is_at_or_below(removed.path, outer.path);
+    };
+    return inner.directory && is_at_or_below(inner.path, removed.path) && std::ranges::none_of(rules, covers);
+  });
+}
+
 Task<int> change_export(RealWorld& world, std::vector<Address> masters, ExportRule rule, bool removes) {
   const std::string what = std::string("export ") + (removes ? "remove " : "add ") + rule.path;
   Result<Cluster> cluster = co_await identify_cluster(world, std::move(masters));
   if (!cluster) co_return complain(what, cluster.error());
   const auto change = removes ? remove_export : add_export;
-  Result<SetExportReply> reply = co_await change(world, *cluster, std::move(rule));
+  Result<SetExportReply> reply = co_await change(world, *cluster, rule);
   if (!reply) co_return complain(what, reply.error());
   print_rules(cluster->id, reply->rules, false);
   if (reply->sessions > 0) print_line("\n{} mounts have fewer rights now, and keep running", reply->sessions);
+  if (removes && looks_emptied(reply->rules, rule)) {
+    print_line(
+        "\nTo clients that keep an export below {}, its other entries now look deleted: stop any 'rsync --delete' that "
+        "copies it from such a client",
+        rule.path);
+  }
   if (!removes && std::ranges::any_of(reply->rules, is_open_to_all))
     print_line("\nEvery client may still do everything; to change that: cairn export remove / --client '*'");
   co_return kExitOk;

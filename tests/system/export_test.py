@@ -115,7 +115,7 @@ def a_client_sees_what_is_exported_to_it(cluster):
 
     # A mounted directory that leaves the exports must not look as if its files were deleted.
     exports(cluster, "add", "/projects/a/deep", "--client", "guest")
-    exports(cluster, "remove", "/projects/a", "--client", "guest")
+    assert "look deleted" in exports(cluster, "remove", "/projects/a/", "--client", "guest").stdout
     with fails(errno.ESTALE):
         os.listdir(own)
     assert os.listdir(f"{own}/deep") == []
@@ -531,7 +531,7 @@ def rights_follow_a_directory_that_moves(cluster):
     run([CAIRN, "sync", mnt])
     exports(cluster, "add", "/old/team", "--client", "guest")
     assert listed() == [("/new/team", False), ("/old/team", False)]
-    exports(cluster, "remove", "/old/team", "--client", "guest")
+    assert "look deleted" not in exports(cluster, "remove", "/old/team", "--client", "guest").stdout
     assert listed() == [("/new/team", False)]
     os.rmdir(f"{mnt}/new/team")
     run([CAIRN, "sync", mnt])
