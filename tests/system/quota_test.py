@@ -91,6 +91,27 @@ def every_call_that_adds_is_limited(cluster):
     assert assert_usage(inner)["bytes"] == 6 * MIB
 
 
+def a_replaced_hard_link_must_fit_again(mount, tree):
+    inside, outside = make_directory(f"{tree}/sub"), make_directory(f"{mount}/outside")
+    write(f"{inside}/file", bytes(600 * KIB))
+    os.link(f"{inside}/file", f"{outside}/file")
+    write(f"{inside}/new", b"")
+    os.rename(f"{inside}/new", f"{inside}/file")
+    write(f"{inside}/file", bytes(600 * KIB))
+    with fails(errno.EDQUOT):
+        os.link(f"{outside}/file", f"{inside}/again")
+
+
+def hard_links_do_not_escape(cluster):
+    mount, = start(cluster)
+    for case in (a_replaced_hard_link_must_fit_again,):
+        tree = make_directory(f"{mount}/{case.__name__}")
+        cairn("quota", "set", tree, "--bytes", "1M")
+        case(mount, tree)
+        assert_usage(tree)
+    assert_consistent(cluster)
+
+
 def blocks_that_fit(fd):
     """Writes blocks of 64 KiB until EDQUOT."""
     def step(done):
@@ -260,5 +281,5 @@ def du_equals_a_count(cluster):
 
 
 if __name__ == "__main__":
-    main([ten_writers_meet_one_limit_exactly, every_call_that_adds_is_limited, reservations_are_limited, files_without_a_name_are_limited,
-          clones_fit_the_quotas_of_all_owners, users_groups_and_soft_limits, du_equals_a_count])
+    main([ten_writers_meet_one_limit_exactly, every_call_that_adds_is_limited, hard_links_do_not_escape, reservations_are_limited,
+          files_without_a_name_are_limited, clones_fit_the_quotas_of_all_owners, users_groups_and_soft_limits, du_equals_a_count])

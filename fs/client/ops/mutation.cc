@@ -79,6 +79,7 @@ Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& o
   client.effects.changed(request, done->reply);
   client.escrow.take(**charge);
   if (creates) client.escrow.inherit(done->reply.parent.inode, done->reply.attributes.inode);
+  client.escrow.forget_terms(done->reply.replaced.inode);  // its other names may be in fewer trees
   Result<void> on_disk;
   if (done->synced) on_disk = co_await client.journal.wait_for(done->place, deadline);
   if (!on_disk) co_return on_disk.error();
