@@ -102,9 +102,18 @@ def a_replaced_hard_link_must_fit_again(mount, tree):
         os.link(f"{outside}/file", f"{inside}/again")
 
 
+def a_restored_hard_link_must_fit_with_its_unsynced_data(mount, tree):
+    cairn("trash", "set", tree, "1d")
+    with open(f"{mount}/growing", "wb", buffering=0) as f:
+        os.link(f.name, f"{tree}/growing")
+        os.unlink(f"{tree}/growing")
+        os.pwrite(f.fileno(), b"x", MIB)
+        refused("quota", "trash", "restore", tree, "--all")
+
+
 def hard_links_do_not_escape(cluster):
     mount, = start(cluster)
-    for case in (a_replaced_hard_link_must_fit_again,):
+    for case in (a_replaced_hard_link_must_fit_again, a_restored_hard_link_must_fit_with_its_unsynced_data):
         tree = make_directory(f"{mount}/{case.__name__}")
         cairn("quota", "set", tree, "--bytes", "1M")
         case(mount, tree)

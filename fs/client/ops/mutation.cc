@@ -112,6 +112,7 @@ Task<bool> take_files(Client& client, const std::vector<NameChange>& names, Inod
 // That directory's export may also map the writer to another user. `linked`: a file that gets a further name.
 Task<Result<void>> report_sizes(Client& client, const MetaOp& op, InodeId linked) {
   std::vector<Result<InodeId>> files{linked};
+  if (const auto* restore = std::get_if<RestoreTrashOp>(&op)) files[0] = restore->file ? restore->file : restore->inode;
   if (const auto* move = std::get_if<RenameOp>(&op); move && move->parent != move->new_parent) {
     // This check only saves a lookup.
     if (!client.names.find(move->parent, move->name) && client.files.unsynced().empty()) co_return Result<void>();
