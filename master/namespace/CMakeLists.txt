@@ -40,6 +40,7 @@ cairn_library(master_namespace
     ops/kept_dumps.cc
     ops/link.cc
     ops/locks.cc
+    ops/many_names.cc
     ops/mirror.cc
     ops/mutation.cc
     ops/parts.cc

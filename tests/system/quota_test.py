@@ -111,9 +111,27 @@ def a_restored_hard_link_must_fit_with_its_unsynced_data(mount, tree):
         refused("quota", "trash", "restore", tree, "--all")
 
 
+def only_1024_names_of_a_file_enter_a_tree(mount, tree):
+    cairn("trash", "set", tree, "1d")
+    write(f"{tree}/first")
+    os.link(f"{tree}/first", f"{tree}/removed")
+    os.unlink(f"{tree}/removed")
+    inside = make_directory(f"{tree}/names")
+    for number in range(1023):
+        os.link(f"{tree}/first", f"{inside}/{number}")
+    with fails(errno.EMLINK):
+        os.link(f"{tree}/first", f"{inside}/one more")
+    refused("at most 1,024 names", "trash", "restore", tree, "--all")
+    assert len(cairn_json("trash", "list", tree)["entries"]) == 1
+    os.link(f"{tree}/first", f"{mount}/one more")
+    with fails(errno.EXDEV):
+        os.rename(f"{mount}/one more", f"{inside}/one more")
+    os.rename(f"{inside}/0", f"{tree}/moved")
+
+
 def hard_links_do_not_escape(cluster):
     mount, = start(cluster)
-    for case in (a_replaced_hard_link_must_fit_again, a_restored_hard_link_must_fit_with_its_unsynced_data):
+    for case in (a_replaced_hard_link_must_fit_again, a_restored_hard_link_must_fit_with_its_unsynced_data, only_1024_names_of_a_file_enter_a_tree):
         tree = make_directory(f"{mount}/{case.__name__}")
         cairn("quota", "set", tree, "--bytes", "1M")
         case(mount, tree)

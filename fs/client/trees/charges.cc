@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/namespace/attribute_changes.h"
+#include "common/namespace/link_limits.h"
 
 namespace cairn {
 
@@ -44,7 +45,8 @@ class Charges::Pricer {
     const std::vector<InodeId>* to = trees_of(op.new_parent);
     if (to && to->empty()) return Charge{};
     const std::vector<InodeId>* has = to ? trees_of(op.inode) : nullptr;
-    return has && std::ranges::includes(*has, *to) ? std::optional(Charge{}) : std::nullopt;
+    if (!has || charges_.inodes_.find(op.inode)->attributes.nlink >= kNamePlacesMax) return std::nullopt;
+    return std::ranges::includes(*has, *to) ? std::optional(Charge{}) : std::nullopt;
   }
   std::optional<Charge> operator()(const RenameOp& op) {
     if (op.parent == op.new_parent) return Charge{};

@@ -1,4 +1,5 @@
 #include "common/base/units.h"
+#include "master/namespace/ops/many_names.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/claims.h"
@@ -21,6 +22,7 @@ Result<MutationReply> apply_op(OpContext& op, const LinkOp& link) {
   if (inode->attributes.nlink == 0 && !take_from_orphans(op.tx, link.inode)) return ErrorCode::kNotFound;
 
   add_link(inode->attributes, op.now);
+  if (Result<void> counts = check_further_name(op, *inode, link.new_parent); !counts) return counts.error();
   add_name(parent->attributes, inode->attributes.type, op.now);
   gain_name(op.tx, *inode, add_entry(op.tx, *parent, link.new_name, link.inode, inode->attributes.type));
   op.tx.put_inode(*inode);

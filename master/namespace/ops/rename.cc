@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "common/namespace/attribute_changes.h"
+#include "master/namespace/ops/many_names.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/accounts.h"
@@ -77,6 +78,9 @@ Result<void> check(OpContext& op, const RenameOp& rename, Rename& r) {
   const bool moves_directory = r.other && (r.source_is_directory() || (rename.exchange && r.target_is_directory()));
   if (moves_directory && !may_move_directory(op.tx, rename.parent, rename.new_parent))
     return Error(ErrorCode::kCrossDevice, "the directories count for different quotas");
+  if (may_escape_quota(op, r.source, rename.parent, rename.new_parent) ||
+      (rename.exchange && may_escape_quota(op, *r.target, rename.new_parent, rename.parent)))
+    return Error(ErrorCode::kCrossDevice, "a file with more than 1,024 names cannot enter a tree with a quota");
   return {};
 }
 

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "master/namespace/ops/many_names.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/trees/history.h"
 #include "master/namespace/trees/name_places.h"
@@ -107,6 +108,7 @@ Result<MutationReply> apply_op(OpContext& op, const RestoreTrashOp& restore) {
       stop_awaiting_names(tx, a.inode);
     }
     add_link(a, op.now);
+    if (Result<void> counts = check_further_name(op, inode, restore.new_parent); !counts) return counts.error();
   }
   gain_name(tx, inode, add_entry(tx, *parent, restore.new_name, a.inode, a.type));
   add_name(parent->attributes, a.type, op.now);

@@ -9,12 +9,11 @@
 
 #include <vector>
 
+#include "common/namespace/link_limits.h"
 #include "master/namespace/records.h"
 #include "master/namespace/transaction.h"
 
 namespace cairn {
-
-inline constexpr size_t kNamePlacesMax = 1024;
 
 void gain_name(const Transaction& tx, InodeRecord& inode, NamePlace place);
 // Like gain_name(), for whiteouts and /lost+found. Older masters store no parent for such files, even with exports.
