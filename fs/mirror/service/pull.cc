@@ -68,6 +68,15 @@ Resync resync_request(const Site& site, const SiteInfo& info, const PullOptions&
           .is_confirmed = !confirmed.empty()};
 }
 
+// A slow link or a long comparison delays a Begin, so the age in it is only a lower bound. The source's clock tells the
+// delay. It may be wrong, but no answer is older than its request.
+uint64_t age_on_arrival_ms(const Begin& begin, int64_t now, Duration since_request) {
+  const int64_t by_clocks_ns = now - std::max<int64_t>(begin.target.created, 0);
+  const auto by_clocks_ms = static_cast<uint64_t>(std::max<int64_t>(by_clocks_ns, 0) / 1'000'000);
+  if (by_clocks_ms <= begin.age_ms) return begin.age_ms;
+  return std::min(by_clocks_ms, begin.age_ms + static_cast<uint64_t>(since_request / 1ms));
+}
+
 // An older `serve` ends at a record that it does not know.
 Error no_answer(const SiteInfo& info) {
   const char* const hint = info.phase() == MirrorPhase::kResyncing ? " (a resync needs version 0.6.0 there)" : "";
@@ -246,6 +255,7 @@ Task<Puller::Outcome> Puller::exchange_settings(Site& site, Pipe& pipe, const Si
 }
 
 Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo* info) {
+  const TimePoint asked_at = world_.clock().now();
   StreamReader reader(pipe);
   const Result<bool> opened = co_await reader.open();
   if (!opened) co_return Answer{.end = link_failure(opened.error())};
@@ -264,7 +274,10 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
       break;
     }
     is_last = ends_stream(*record);
-    answer.had_round = answer.had_round || std::holds_alternative<Begin>(*record);
+    if (auto* begin = std::get_if<Begin>(&*record)) {
+      answer.had_round = true;
+      begin->age_ms = age_on_arrival_ms(*begin, world_.clock().wall().ns, world_.clock().now() - asked_at);
+    }
     if (auto* refusal = std::get_if<Refusal>(&*record)) {
       if (answer.had_round || info->phase() == MirrorPhase::kResyncing) refusal->reason = Refusal::Reason::kFailure;
       answer.end = co_await obey(site, info, std::move(*refusal));

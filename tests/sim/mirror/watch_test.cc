@@ -48,6 +48,17 @@ TEST_F(Watch, TheMetricsOfBothSitesShowADeadService) {
   EXPECT_EQ(gauge(a_, "cairn_mirror_trouble"), -1);
 }
 
+// The first frame of the round, which has the state's age, takes 25 s.
+TEST_F(Watch, AStateAgesOnASlowLink) {
+  write(a_, "file", random_text(100'000, 1));
+  begin_pull(b_, a_, {.bytes_per_second = 4'000});
+  ASSERT_TRUE(run_until([this] { return !round_bytes_.empty(); }));
+  SimSite::kill(b_.pull_node());
+  const SiteInfo info = must(b_.info());
+  ASSERT_NE(info.base(), nullptr);
+  EXPECT_NEAR(info.age_ms(*info.base()), 25'000, 3'000);
+}
+
 TEST_F(Watch, ARepairAtEitherSiteIsAWarningUntilEverythingIsCompared) {
   write(a_, "file", "one");
   pull_without_verification();
