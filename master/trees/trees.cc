@@ -25,6 +25,15 @@ constexpr Duration kReclaimPause = std::chrono::milliseconds(10);
 // refused operation is repeated.
 constexpr Duration kTightTime = std::chrono::milliseconds(200);
 constexpr uint64_t kNearlyFullPart = 10;
+
+// The usage of such an account is still too low. A share of what seems to be left would outlast the count.
+bool is_being_counted(const Machine& machine, AccountId id) {
+  const auto ask = [id](const RecordReader& records) -> Result<bool> {
+    const AccountRecord* account = records.accounts.find(id);
+    return account != nullptr && account->is_counting();
+  };
+  return machine.read(ReadMode::kMemoryOnly, ask).value_or(true);
+}
 }  // namespace
 
 Trees::Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks)
@@ -135,7 +144,8 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
   }
   if (auto* escrow = std::get_if<EscrowOp>(&op)) {
     auto reclaimed = reclaimed_.find(escrow->account);
-    escrow->exact = reclaimed != reclaimed_.end() && core_.world().clock().now() < reclaimed->second + kTightTime;
+    escrow->exact = is_being_counted(core_.machine(), escrow->account) ||
+                    (reclaimed != reclaimed_.end() && core_.world().clock().now() < reclaimed->second + kTightTime);
   }
   if (needs.gate == TreeNeeds::Gate::kSkip) co_return done;
   const CounterRecord counters = core_.machine().counters();

@@ -139,6 +139,25 @@ def hard_links_do_not_escape(cluster):
     assert_consistent(cluster)
 
 
+def a_new_limit_holds_for_a_busy_writer(cluster):
+    mount, = start(cluster)
+    earlier = make_directory(f"{mount}/earlier")
+    for number in range(8200):  # the count reaches the tree only in its second step
+        os.mkfifo(f"{earlier}/{number}")
+    tree = make_directory(f"{mount}/tree")
+    with open(f"{tree}/log", "ab", buffering=0) as f:
+        f.truncate(200 * MIB)
+
+        def append():
+            with contextlib.suppress(OSError):
+                f.write(b"x")
+
+        with repeating(append):
+            cairn("quota", "set", tree, "--bytes", "100M")
+        with fails(errno.EDQUOT):
+            f.write(b"x")
+
+
 def blocks_that_fit(fd):
     """Writes blocks of 64 KiB until EDQUOT."""
     def step(done):
@@ -308,5 +327,6 @@ def du_equals_a_count(cluster):
 
 
 if __name__ == "__main__":
-    main([ten_writers_meet_one_limit_exactly, every_call_that_adds_is_limited, hard_links_do_not_escape, reservations_are_limited,
-          files_without_a_name_are_limited, clones_fit_the_quotas_of_all_owners, users_groups_and_soft_limits, du_equals_a_count])
+    main([ten_writers_meet_one_limit_exactly, every_call_that_adds_is_limited, hard_links_do_not_escape, a_new_limit_holds_for_a_busy_writer,
+          reservations_are_limited, files_without_a_name_are_limited, clones_fit_the_quotas_of_all_owners, users_groups_and_soft_limits,
+          du_equals_a_count])
