@@ -88,11 +88,12 @@ struct Caller {  // the calling process, whose user owns new files
   RequestId request = 0;
 };
 
-struct Remover {  // the process that removes a name, for the trash: see UnlinkOp
+struct Remover {  // the process that removes a name, mostly for the trash: see UnlinkOp
   std::optional<uint32_t> user;
   uint64_t removal = 0;
   bool under_lock = false;
   bool writes_files = false;  // unlike `rm`, it has also created, renamed or synced a file
+  SessionId session = {};     // in which its system call began; 0: unknown
 };
 
 // KernelCaches invalidates what the kernel has cached. A mount does this through FUSE notifications; commands need

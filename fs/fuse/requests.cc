@@ -86,6 +86,13 @@ bool changes_one_directory(uint32_t opcode) {
   }
 }
 
+// Runs a request that the kernel makes while it follows a path, and records it if the session ends meanwhile.
+Task<void> on_path(fuse_ops::Mount* mount, uint32_t thread, Task<void> operation) {
+  const SessionId session = mount->file_system.session();
+  co_await std::move(operation);
+  if (session != mount->file_system.session()) mount->removers.outlived(thread, session);
+}
+
 AclKind acl_of(std::string_view name) {
   if (name == "system.posix_acl_access") return AclKind::kAccess;
   return name == "system.posix_acl_default" ? AclKind::kDefault : AclKind::kNone;
@@ -203,6 +210,7 @@ Reply Requests::reply_to(fuse_req* request, const char* name, uint64_t bytes) {
   const bool changes_names = renames || changes_one_directory(head.opcode);
   const InodeId directory(head.nodeid);
   if (mount_.file_system.has_trash()) tell_removers(head);
+  if (changes_names && !renames && head.opcode != FUSE_UNLINK && head.opcode != FUSE_RMDIR) removers_.creates(head.pid);
   moves_.request_comes(caller);
   if (head.opcode != FUSE_LOOKUP) mount_.races.other_request(caller);
   if (changes_names)
@@ -225,6 +233,8 @@ void Requests::start(Task<void> operation) {
     gate_.newest().error(ESTALE);
     return;
   }
+  if (head.opcode == FUSE_LOOKUP || head.opcode == FUSE_GETATTR)
+    operation = on_path(&mount_, head.pid, std::move(operation));
   tasks_.spawn(std::move(operation));
   gate_.keep_name();
 }

@@ -3,11 +3,16 @@ immediately. A killed mount may lose its last changes, but none before them, and
 
 import concurrent.futures
 import contextlib
+import errno
 import os
 import signal
+import subprocess
+import sys
 import threading
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
+
+WRITER = "import os, sys; os.write(os.open(sys.argv[1], os.O_WRONLY), b'data'); print(flush=True); sys.stdin.read()"
 
 
 def tree(root):
@@ -207,7 +212,43 @@ def chattr_has_names_and_data_on_disk_at_once(cluster):
         assert flags_of(left) == ""
 
 
+def the_original_of_a_lost_copy_stays(cluster):
+    """The removals wait for their paths until the session is replaced, so they reach the mount in the new one."""
+    cluster.configure({"master": {"cluster": {"session_time": '"2 s"'}}})
+    cluster.up()
+    mnt = cluster.mount()
+    for name in ("removed", "renamed", "copy"):
+        os.mknod(f"{mnt}/{name}")
+    run([CAIRN, "sync", mnt])
+    servers = [name for name in cluster.programs() if name != "master"]
+    for name in servers:
+        cluster.signal(name, signal.SIGSTOP)
+    # This process must not have the file open: its children would wait for the stopped mount when they close it.
+    writer = subprocess.Popen([sys.executable, "-c", WRITER, f"{mnt}/copy"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    writer.stdout.readline()
+    pid = int(cluster.mount_pids(mnt)["pid"])
+    cluster.stopped.add(pid)
+    os.kill(pid, signal.SIGSTOP)
+    for name in servers:
+        cluster.signal(name, signal.SIGCONT)
+    wait_for("the session to end", lambda: not any(s["mountpoint"] == mnt for s in cluster.status()["sessions"]))
+    cluster.signal("master", signal.SIGSTOP)
+    os.kill(pid, signal.SIGCONT)
+
+    def lock_and_unlock():
+        os.mknod(f"{mnt}/lock")
+        os.unlink(f"{mnt}/lock")
+
+    with concurrent.futures.ThreadPoolExecutor(3) as threads:
+        calls = [threads.submit(os.unlink, f"{mnt}/removed"), threads.submit(os.rename, f"{mnt}/renamed", f"{mnt}/done"), threads.submit(lock_and_unlock)]
+        wait_for("the calls to arrive", lambda: cluster.metrics(mnt)["cairn_fuse_requests_waiting"] >= len(calls))
+        cluster.signal("master", signal.SIGCONT)
+    writer.communicate()
+    assert [call.exception() and call.exception().errno for call in calls] == [errno.EIO, errno.EIO, None]
+    assert sorted(os.listdir(mnt)) == ["copy", "removed", "renamed"]
+
+
 if __name__ == "__main__":
     main([other_mounts_see_it_at_once, a_killed_mount_loses_only_the_end, a_new_name_of_what_was_synced_is_on_disk,
           a_restart_of_the_master_loses_nothing, a_log_outlives_its_mount,
-          chattr_has_names_and_data_on_disk_at_once])
+          chattr_has_names_and_data_on_disk_at_once, the_original_of_a_lost_copy_stays])

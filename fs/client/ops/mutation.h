@@ -16,6 +16,11 @@ struct NameChange {
   InodeId inode;       // that it then refers to; 0: the one in the reply
 };
 
+// Whether changes were lost since the remover's system call began. They may include the copy that was to replace the
+// file, as with `mv` and `gzip`.
+inline bool follows_loss(const Client& client, const Remover& by) {
+  return by.session && by.session != client.master.session() && !client.inodes.with_losses().empty();
+}
 // The inode that has this name; 0: none. Asks the masters if the name is not cached.
 Task<Result<InodeId>> inode_named(Client& client, InodeId directory, std::string name);
 // Makes a change of names. `inode`: another inode that it affects, if known. Until the reply arrives, the cache does

@@ -23,6 +23,7 @@ Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, Remo
     if (!entry) co_return entry.error();
     by.under_lock = may_be_lock_file(client, entry->attributes);
   }
+  if (follows_loss(client, by)) co_return session_ended(ErrorCode::kIo);
   std::vector<NameChange> names{{parent, name, false, {}}};
   UnlinkOp op{parent, std::move(name), keepers(client), by.user, by.removal, by.under_lock};
   Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request);

@@ -4,6 +4,9 @@
 // A removal is what one process removes. A process begins its next removal when it opens a directory after it has
 // created, renamed or synced a file.
 //
+// It also knows the session in which a removal began. The kernel first asks for the names and attributes on the path,
+// so these requests wait for a new session, and the removal itself arrives in that one.
+//
 // Event-loop thread only. A `thread` is the id in a request of the kernel; 0: unknown.
 #pragma once
 
@@ -33,6 +36,13 @@ class Removers {
   // The caller removes a name from `directory`.
   Remover removes(const Caller& caller, InodeId directory);
 
+  // `session` has ended while the thread was waiting for a name or for attributes.
+  void outlived(uint32_t thread, SessionId session);
+  // The thread creates a name. It must be able to rename or remove that one, which may be a lock file.
+  void creates(uint32_t thread);
+  // The session in which the thread's present removal began.
+  SessionId first_session(uint32_t thread, SessionId current) const;
+
  private:
   struct Thread {
     uint32_t process = 0;
@@ -52,6 +62,8 @@ class Removers {
   const CallerInfo& callers_;
   uint64_t moment_ = 0;
   boost::unordered_flat_map<uint32_t, Thread> recent_, older_;
+  boost::unordered_flat_map<uint32_t, SessionId> outlived_;  // by thread
+  TimePoint outlived_until_{};
 };
 
 }  // namespace cairn

@@ -89,9 +89,11 @@ Task<bool> renames_outdated(Mount& mount, int thread, KernelInode::Place source,
   co_return races;
 }
 
-// This reads /proc, so a cluster without a trash skips it.
+// Removers::removes() reads /proc, so a cluster without a trash skips it.
 Remover remover(Mount& mount, const Caller& caller, InodeId directory) {
-  return mount.file_system.has_trash() ? mount.removers.removes(caller, directory) : Remover();
+  Remover by = mount.file_system.has_trash() ? mount.removers.removes(caller, directory) : Remover();
+  by.session = mount.removers.first_session(caller.pid, mount.file_system.session());
+  return by;
 }
 
 // A name that the kernel moves keeps its timeout. Without a lease on the new directory, no recall would end it. Returns
