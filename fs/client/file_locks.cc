@@ -1,5 +1,6 @@
 #include "fs/client/file_locks.h"
 
+#include <algorithm>
 #include <ranges>
 #include <utility>
 
@@ -103,6 +104,14 @@ FileLocks::State* FileLocks::find(InodeId inode) {
 bool FileLocks::any(InodeId inode) const {
   auto found = states_.find(inode);
   return found != states_.end() && !found->second.used.empty();
+}
+
+std::vector<InodeId> FileLocks::files_with(const std::function<bool(const FileLock&)>& matches) const {
+  std::vector<InodeId> files;
+  for (const auto& [inode, state] : states_) {
+    if (std::ranges::any_of(state.mine.all(), matches)) files.push_back(inode);
+  }
+  return files;
 }
 
 bool FileLocks::decides(InodeId inode, const State& state) const {

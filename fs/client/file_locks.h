@@ -42,6 +42,7 @@ class FileLocks {
   Task<void> release_owner(InodeId inode, uint64_t owner);
   Task<void> release_handle(InodeId inode, HandleId handle);
   bool any(InodeId inode) const;
+  std::vector<InodeId> files_with(const std::function<bool(const FileLock&)>& matches) const;
 
   // Call before the exclusive lease is lowered or returned. Reports all locks to the master, which then decides.
   Task<void> hand_over(InodeId inode);

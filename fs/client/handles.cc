@@ -123,6 +123,15 @@ void Handles::locks_lost(const std::set<Id>& handles) {
   }
 }
 
+void Handles::fail_writers_in(InodeId directory) {
+  for (auto& [id, handle] : handles_) {
+    const bool elsewhere = directory && handle.inode.parent && handle.inode.parent != directory;
+    if (elsewhere || !handle.flags.write) continue;
+    handle.earlier_error = ErrorCode::kIo;
+    keep(handle);
+  }
+}
+
 // ---------------------------------------------------------------- for the mount's next process
 
 void Handles::keep(Handle& handle) {

@@ -22,7 +22,7 @@ class Handles {
     OpenFlagsFs flags;
     uint64_t errors_seen = 0;
     bool locks_lost = false;  // and not reported yet
-    std::optional<ErrorCode> earlier_error;  // from a previous process, and not reported yet
+    std::optional<ErrorCode> earlier_error;  // not from the inode's writer, and not reported yet
     bool knows_changes_lost = false;         // it has returned EIO since Inode::changes_lost was set
     bool may_be_in_call = false;             // see FileSystem::write_may_continue()
     bool after_loss = false;                 // it was opened while Inode::data_lost was set
@@ -52,6 +52,8 @@ class Handles {
   // Call when a session has ended. Earlier errors do not cover its losses.
   void session_lost();
   void locks_lost(const std::set<Id>& handles);
+  // Reports an error to the handles that can write to files in this directory, or may do so. 0: in any directory.
+  void fail_writers_in(InodeId directory);
   // Returns whether the handle must report lost locks, which then counts as reported. Lost data does not: a program
   // that only takes its lock again must not get a successful fsync.
   bool take_locks_lost(Handle& handle);

@@ -60,6 +60,11 @@ def obey(fds, words):
     if what == "write":
         os.pwrite(fds[rest[0]], rest[1].encode(), 0)
         return "ok"
+    if what == "sql":
+        if rest[0] not in fds:
+            fds[rest[0]] = sqlite3.connect(rest[0], isolation_level=None)
+        fds[rest[0]].execute(rest[1]).fetchall()
+        return "ok"
     if what == "flock":
         fcntl.flock(fds[rest[0]], {"r": fcntl.LOCK_SH, "w": fcntl.LOCK_EX, "u": fcntl.LOCK_UN}[rest[1]] | (0 if rest[2] else fcntl.LOCK_NB))
         return "ok"
@@ -87,6 +92,8 @@ def player():
         except OSError as error:
             names = {errno.EACCES: "EAGAIN", errno.EDEADLK: "EDEADLK"}  # the usual one of two names
             answer = names.get(error.errno, errno.errorcode[error.errno])
+        except sqlite3.OperationalError as error:
+            answer = str(error)
         except Alarm:
             answer = "EINTR"
         print(json.dumps(answer), flush=True)
@@ -406,6 +413,7 @@ def breaking_tells_the_holder(cluster):
         broken = json.loads(run([CAIRN, "lock", "break", path, "--json"]).stdout)["broken"]
         assert len(broken) == 1 and broken[0]["pid"] == one.pid, broken
         assert two.answer() == "ok"
+        assert [one.ask("set", "f", "r", 123, 1) for _ in range(2)] == ["EIO"] * 2, "SQLite repeats this call, and must not go on"
         assert one.ask("write", "f", "late") == "EIO", "the loss is reported"
         assert one.ask("write", "f", "x") == "ok", "once"
         assert one.ask("set", "f", "r", 0, 1) == "EAGAIN"
@@ -484,9 +492,15 @@ def sqlite_in_wal_mode_admits_one_mount_at_a_time(cluster):
 # ---- failures of masters
 
 def the_first_calls_after_a_sleep_succeed(cluster):
-    """The masters have ended the session in the meantime. Programs that have lost nothing must not notice."""
+    """The masters have ended the session in the meantime. Programs that have lost nothing must not notice.
+    SQLite has lost the lock of its transaction, and must."""
     cluster.up()
     mnt = cluster.mount()
+    os.mkdir(f"{mnt}/sqlite")
+    committer = Player()
+    assert committer.ask("sql", f"{mnt}/sqlite/db", "pragma journal_mode=wal") == "ok"
+    for statement in ("create table t (n integer)", "begin", "insert into t values (0)"):
+        assert committer.ask("sql", f"{mnt}/sqlite/db", statement) == "ok"
     for name in ("changed", "cut", "locked", "removed", "renamed"):
         with open(f"{mnt}/{name}", "w") as f:
             f.write("content")
@@ -515,6 +529,8 @@ def the_first_calls_after_a_sleep_succeed(cluster):
     assert not failed, failed
     assert locker.answer() == "ok"
     locker.end()
+    assert committer.ask("sql", f"{mnt}/sqlite/db", "commit") == "disk I/O error"
+    committer.end()
 
 
 def an_election_keeps_locks(cluster):
