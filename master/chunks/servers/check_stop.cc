@@ -14,6 +14,8 @@ namespace {
 constexpr Duration kWork = std::chrono::milliseconds(500);
 constexpr Duration kConfirmWait = std::chrono::seconds(2);
 constexpr size_t kNamedMax = 10;
+// Pages of inodes follow those of the last server's chunks. Their position is this number plus the last inode.
+constexpr uint64_t kInodePages = uint64_t{1} << 63;
 
 struct Servers {
   ClusterView view;
@@ -130,6 +132,33 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
   }
 }
 
+bool gets_new_chunks(const InodeRecord& inode) {
+  const FileType type = inode.attributes.type;
+  return (type == FileType::kRegular || type == FileType::kDirectory) && inode.trash_due_ms == 0;
+}
+
+// No record lists the files and directories with a raised min_copies, and they may have no chunks yet. So this reads
+// the next inodes, and ends the check at the first one that needs more servers than are left.
+Result<CheckStopReply> judge_inodes(const RecordReader& records, uint32_t takers_max, CheckStopReply reply) {
+  const InodeId first{reply.next.value - kInodePages + 1};
+  uint32_t seen = 0;
+  records.scan(keys::prefix(keys::Kind::kInode), keys::inode(first), [&](std::string_view key, std::string_view value) {
+    const InodeId id{keys::first_id(key)};
+    const std::optional<InodeRecord> inode = records.decoded<InodeRecord>(value);
+    if (!inode || id.value >= kKeptDumpInodeBase) return false;
+    const uint32_t needed = std::min<uint32_t>(inode->attributes.min_copies, takers_max);
+    if (needed > reply.takers_left && gets_new_chunks(*inode)) {
+      reply.takers_needed = needed;
+      name(reply.inodes, id);
+      return false;
+    }
+    reply.next = ChunkId{kInodePages + id.value};
+    return ++seen < kListedAtOnce;
+  });
+  reply.last = seen < kListedAtOnce;
+  return reply;
+}
+
 }  // namespace
 
 Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest request) {
@@ -146,18 +175,27 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
   CheckStopReply reply;
   reply.unconfirmed = servers.unconfirmed;
   reply.takers_left = static_cast<uint32_t>(servers.takers.size());
-  reply.takers_needed = std::min<uint32_t>(room.least_copies(min_copies), servers.takers_now);
+  const uint32_t takers_max = std::min<uint32_t>(room.least_copies(kMaxGoal), servers.takers_now);
+  reply.takers_needed = std::min<uint32_t>(min_copies, takers_max);
+  const bool inodes_matter = reply.takers_needed <= reply.takers_left && reply.takers_left < takers_max &&
+                             !request.servers.empty() && request.server == request.servers.back();
   reply.next = request.after;
   const TimePoint until = room.now() + kWork;
   while (!reply.last && room.now() < until) {
-    auto ask = [servers, request, reply](Machine& machine) mutable -> Result<CheckStopReply> {
-      Result<std::vector<ChunkEntry>> entries = machine.chunks_on(request.server, reply.next, kListedAtOnce);
-      if (!entries) return entries.error();
-      for (const ChunkEntry& entry : *entries)
-        judge(machine, entry, servers, request, reply);
-      reply.last = entries->size() < kListedAtOnce;
-      if (!entries->empty()) reply.next = entries->back().id;
-      return reply;
+    auto ask = [servers, request, reply, inodes_matter,
+                takers_max](Machine& machine) mutable -> Result<CheckStopReply> {
+      if (reply.next.value < kInodePages) {
+        Result<std::vector<ChunkEntry>> entries = machine.chunks_on(request.server, reply.next, kListedAtOnce);
+        if (!entries) return entries.error();
+        for (const ChunkEntry& entry : *entries)
+          judge(machine, entry, servers, request, reply);
+        reply.last = entries->size() < kListedAtOnce;
+        if (!entries->empty()) reply.next = entries->back().id;
+        if (!reply.last || !inodes_matter || reply.unreadable + reply.unwritable > 0) return reply;
+        reply.next = ChunkId{kInodePages};
+      }
+      return machine.read(ReadMode::kMayBlock,
+                          [&](const RecordReader& records) { return judge_inodes(records, takers_max, reply); });
     };
     Result<CheckStopReply> page = co_await room.look(std::move(ask));
     if (!page) co_return page.error();

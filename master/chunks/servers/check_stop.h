@@ -1,5 +1,6 @@
 // Whether chunkservers may stop now (`cairn ok-to-stop`): every chunk must stay readable and writable without them.
-// A coded chunk that already lacks a part must keep a spare one. If not, it counts as unwritable.
+// A coded chunk that already lacks a part must keep a spare one. If not, it counts as unwritable. Every file and
+// directory must keep enough servers for new chunks.
 #pragma once
 
 #include "common/proto/messages.h"

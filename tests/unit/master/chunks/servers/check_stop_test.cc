@@ -160,5 +160,16 @@ TEST_F(CheckStopTest, NewFilesNeedTheMinCopiesOfTheRoot) {
   EXPECT_EQ(check({1, 2}).takers_needed, 3U);
 }
 
+TEST_F(CheckStopTest, FilesWithoutChunksNeedTheirMinCopies) {
+  const InodeId file = servers_.client.make("f");
+  ASSERT_TRUE(servers_.client.mutate(SetGoalOp{.inode = file, .goal = 3, .min_copies = 3}));
+  EXPECT_TRUE(check({1}).inodes.empty());
+  const CheckStopReply reply = check({1, 2});
+  EXPECT_EQ(reply.takers_needed, 3U);
+  EXPECT_EQ(reply.inodes, std::vector{file});
+  ASSERT_TRUE(servers_.client.mutate(SetGoalOp{.inode = file, .min_copies = 2}));
+  EXPECT_EQ(check({1, 2}).takers_needed, 2U);
+}
+
 }  // namespace
 }  // namespace cairn
