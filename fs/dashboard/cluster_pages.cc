@@ -103,7 +103,7 @@ void add_cluster_pages(ApiPages& pages, RealWorld& world, const std::vector<Addr
   using enum ApiPage::Kind;
   const auto add = [&](const char* name, ApiPage::Kind kind,
                        Task<PageAnswer> (*page)(RealWorld&, Masters, std::string)) {
-    pages[name] = {.kind = kind, .answer = [&world, masters, page](std::string query) {
+    pages[name] = {.kind = kind, .answer = [&world, &masters, page](std::string query) {
                      return page(world, masters, std::move(query));
                    }};
   };

@@ -8,7 +8,7 @@
 
 namespace cairn {
 
-// The world must outlive the pages.
+// The world and `masters` must outlive the pages.
 void add_cluster_pages(ApiPages& pages, RealWorld& world, const std::vector<Address>& masters);
 
 }  // namespace cairn

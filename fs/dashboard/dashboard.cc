@@ -104,11 +104,11 @@ Task<Error> serve_dashboard(RealWorld& world, DashboardOptions options,
   HistorySampler history(world, options.masters, folder);
   const std::unique_ptr<BlockingPool> pool = world.make_pool("trees", kTreeThreads);
   ApiPages pages;
-  add_cluster_pages(pages, world, options.masters);
-  add_tree_pages(pages, *pool, options.masters, options.mountpoint);
+  add_cluster_pages(pages, world, history.masters());
+  add_tree_pages(pages, *pool, history.masters(), options.mountpoint);
   pages["history"] = {.kind = ApiPage::Kind::kQuery,
                       .answer = [&history](std::string query) { return history_page(history, std::move(query)); }};
-  DoctorRuns doctor(world, options.masters);
+  DoctorRuns doctor(world, history.masters());
   pages["doctor"] = {.kind = ApiPage::Kind::kQuery,
                      .answer = [&doctor](const std::string&) { return doctor_page(doctor, false); }};
   pages["run-doctor"] = {.kind = ApiPage::Kind::kAction,

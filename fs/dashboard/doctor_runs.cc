@@ -24,11 +24,8 @@ Diagnosis diagnose_for_page(const std::vector<Address>& masters) {
 
 }  // namespace
 
-DoctorRuns::DoctorRuns(RealWorld& world, std::vector<Address> masters)
-    : world_(world),
-      masters_(std::move(masters)),
-      pool_(world.make_pool("doctor", 1)),
-      tasks_(world.executor(), world.clock()) {}
+DoctorRuns::DoctorRuns(RealWorld& world, const std::vector<Address>& masters)
+    : world_(world), masters_(masters), pool_(world.make_pool("doctor", 1)), tasks_(world.executor(), world.clock()) {}
 
 void DoctorRuns::start() {
   if (tasks_.size() == 0) tasks_.spawn(run());

@@ -18,7 +18,8 @@ namespace cairn {
 
 class DoctorRuns {
  public:
-  DoctorRuns(RealWorld& world, std::vector<Address> masters);
+  // `masters` must outlive it.
+  DoctorRuns(RealWorld& world, const std::vector<Address>& masters);
 
   // Starts a run, unless one is under way.
   void start();
@@ -29,7 +30,7 @@ class DoctorRuns {
   Task<void> run();
 
   RealWorld& world_;
-  const std::vector<Address> masters_;
+  const std::vector<Address>& masters_;
   std::optional<Diagnosis> last_;
   TimePoint last_began_{};
   std::unique_ptr<BlockingPool> pool_;

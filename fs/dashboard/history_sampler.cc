@@ -21,10 +21,20 @@ void log_history_error(const Error& error) {
   log_warning("dashboard.history_not_saved", "error={}", quoted(error.message()));
 }
 
+std::vector<Address> with_members(std::vector<Address> masters, const SeenGroup& group) {
+  for (const SeenMaster& master : group.masters) {
+    if (!master.member) continue;
+    const Result<Address> address = parse_address(master.address);
+    if (address && std::ranges::count(masters, *address) == 0) masters.push_back(*address);
+  }
+  return masters;
+}
+
 }  // namespace
 
 HistorySampler::HistorySampler(RealWorld& world, std::vector<Address> masters, std::string folder)
     : world_(world),
+      given_(masters),
       masters_(std::move(masters)),
       folder_(std::move(folder)),
       pool_(world.make_pool("history", 1)),
@@ -65,6 +75,7 @@ Task<void> HistorySampler::open(ClusterId cluster) {
 Task<void> HistorySampler::sample() {
   const ClusterStatus status = co_await cluster_status(world_, masters_, false);
   if (!status.leader) co_return;
+  if (status.group.leader) masters_ = with_members(given_, status.group);
   if (status.leader->cluster != cluster_) co_await open(status.leader->cluster);
   const Result<ActivityReply> activity = co_await cluster_activity(world_, masters_, false);
   const auto rate = [&activity](uint64_t Load::* part) {

@@ -1,4 +1,5 @@
 // HistorySampler asks the leader for the cluster's figures every few seconds, and keeps their History in a file.
+// It also learns the addresses of the current masters.
 //
 // Loop thread only.
 #pragma once
@@ -22,6 +23,8 @@ class HistorySampler {
   HistorySampler(RealWorld& world, std::vector<Address> masters, std::string folder);
   // kInvalid: History has no range of this name.
   Result<boost::json::value> json(const std::string& range) const;
+  // The given addresses, and the other members of the group at the last sample.
+  const std::vector<Address>& masters() const { return masters_; }
 
  private:
   Task<void> run();
@@ -30,7 +33,8 @@ class HistorySampler {
   uint64_t now_seconds() const;
 
   RealWorld& world_;
-  const std::vector<Address> masters_;
+  const std::vector<Address> given_;
+  std::vector<Address> masters_;
   const std::string folder_;
   ClusterId cluster_;
   History history_;

@@ -200,8 +200,9 @@ void add_tree_pages(ApiPages& pages, BlockingPool& pool, const std::vector<Addre
                     const std::string& mountpoint) {
   using enum ApiPage::Kind;
   const auto add = [&](const char* name, ApiPage::Kind kind, auto work, auto to_json) {
-    const MountChoice choice{.masters = masters, .mountpoint = mountpoint, .needs_path = kind == kAction};
-    pages[name] = {.kind = kind, .answer = [&pool, choice, work, to_json](std::string query) {
+    pages[name] = {.kind = kind, .answer = [&pool, &masters, mountpoint, kind, work, to_json](std::string query) {
+                     const MountChoice choice{
+                         .masters = masters, .mountpoint = mountpoint, .needs_path = kind == kAction};
                      return tree_page(pool, choice, std::move(query), work, to_json);
                    }};
   };

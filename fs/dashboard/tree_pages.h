@@ -11,7 +11,8 @@
 
 namespace cairn {
 
-// `mountpoint`: empty for any mount of the whole cluster on this machine. The pool must outlive the pages.
+// `mountpoint`: empty for any mount of the whole cluster on this machine. The pool and `masters` must outlive the
+// pages.
 void add_tree_pages(ApiPages& pages, BlockingPool& pool, const std::vector<Address>& masters,
                     const std::string& mountpoint);
 

@@ -20,9 +20,9 @@ from selenium.webdriver.common.by import By  # noqa: E402
 
 
 @contextlib.contextmanager
-def dashboard(cluster, *words, listen="0"):
+def dashboard(cluster, *words, listen="0", masters=None):
     """Gives the links that it prints, and sets cluster.dashboard to its process."""
-    command = [CAIRN, "dashboard", "--master", cluster.masters(), "--listen", listen, "--state", f"{cluster.folder}/dashboard", *words]
+    command = [CAIRN, "dashboard", "--master", masters or cluster.masters(), "--listen", listen, "--state", f"{cluster.folder}/dashboard", *words]
     with open(f"{cluster.dir}/log/dashboard.log", "a") as log, running(command, stdout=subprocess.PIPE, stderr=log, text=True) as process:
         cluster.dashboard = process
         links = []

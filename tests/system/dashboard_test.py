@@ -52,6 +52,17 @@ def the_service_has_a_home_and_reloads(cluster):
         assert {"User=root", "ExecReload=kill -HUP $MAINPID"} <= set(unit.read().splitlines())
 
 
+def it_learns_the_other_masters(cluster):
+    cluster.master_count = 3
+    cluster.up()
+    leader = wait_for("a leader", cluster.leader)
+    given = next(name for name in ("master", "master-2") if name != leader)
+    with dashboard(cluster, masters=cluster.programs()[given]["address"]) as (link, _):
+        wait_for("a sample", lambda: any(value is not None for value in json.loads(request(link, "/api/history?range=day")[1])["used_bytes"]))
+        cluster.kill(given)
+        wait_for("the leader's status", lambda: "servers" in json.loads(request(link, "/api/status")[1]))
+
+
 def only_the_token_gets_in(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -272,4 +283,4 @@ def the_page_shows_and_changes_the_cluster(cluster):
 
 
 if __name__ == "__main__":
-    main([the_service_has_a_home_and_reloads, only_the_token_gets_in, the_page_shows_and_changes_the_cluster])
+    main([the_service_has_a_home_and_reloads, it_learns_the_other_masters, only_the_token_gets_in, the_page_shows_and_changes_the_cluster])
