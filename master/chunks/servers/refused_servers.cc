@@ -1,6 +1,7 @@
 #include "master/chunks/servers/refused_servers.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "common/base/log.h"
 #include "common/base/part_id.h"
@@ -62,10 +63,15 @@ Result<void> RefusedServers::refuse(ServerId server, ChunkId unknown) {
   return check(server, incarnation);
 }
 
+// Leaves out those that were replaced. A chunkserver with an erased disk has a new id, so check() keeps the old one.
 void RefusedServers::add_warnings(std::vector<Warning>& warnings) const {
-  for (const auto& [server, refused] : servers_)
+  const ServerTable& table = room_.servers;
+  for (const Refused& refused : servers_ | std::views::values) {
+    const auto replaces = [&](ServerId id) { return table.find(id)->address == refused.address && table.answers(id); };
+    if (std::ranges::any_of(table.ids(), replaces)) continue;
     warnings.push_back(make_warning(WarningCode::kChunkserverRefused,
                                     "chunkserver " + refused.address + " is refused: it " + kKnowsMore));
+  }
 }
 
 }  // namespace cairn

@@ -160,5 +160,16 @@ TEST_F(Reports, AServerWithChunksThatWereNeverCreatedIsRefused) {
   EXPECT_TRUE(anna_.ask(again)) << "after a restart, it may be empty";
 }
 
+TEST_F(Reports, TheWarningAboutARefusedServerEndsWhenItIsReplaced) {
+  const auto refusals = [this] {
+    return std::ranges::count(anna_.ask(StatusRequest{}).value().coded_warnings, "chunkserver_refused", &Warning::code);
+  };
+  register_server(5);
+  EXPECT_FALSE(report(5, {1, 7}));
+  EXPECT_EQ(refusals(), 1);
+  register_server(6);
+  EXPECT_EQ(refusals(), 0);
+}
+
 }  // namespace
 }  // namespace cairn
