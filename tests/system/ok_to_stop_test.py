@@ -1,5 +1,7 @@
 """cairn ok-to-stop and cairn master remove with real processes, as a script for rolling restarts uses them."""
 
+import os
+
 from local_cluster import CAIRN, PATIENCE, main, run, wait_for
 
 
@@ -24,6 +26,13 @@ def a_second_server_may_stop_only_when_the_first_is_back(cluster):
         cluster.start(first)
         assert ask("ok-to-stop", second, "--wait").returncode == 0
     assert ask("ok-to-stop", "no-such-host", "--wait").returncode == 2
+
+    # The masters keep their connections, but the command cannot learn the followers' machines.
+    leader = wait_for("a leader", cluster.leader)
+    for name, program in cluster.programs().items():
+        if name.startswith("master") and name != leader:
+            os.unlink(program["address"].removeprefix("unix:"))
+    assert ask("ok-to-stop", servers["chunkserver-2"]).returncode in (3, 4)
 
 
 if __name__ == "__main__":

@@ -193,6 +193,16 @@ void add_reasons(const CheckStopReply& loss, const std::vector<ServerStatus>& se
   }
 }
 
+// Only a master's own answer names its machine. So one that the leader hears, but this command does not, may stop
+// together with the named chunkservers.
+void add_unreached_masters(const SeenGroup& group, std::vector<std::string>& reasons) {
+  const auto is_unreached = [](const SeenMaster& master) { return master.is_voter() && !master.says; };
+  const auto unreached = static_cast<size_t>(std::ranges::count_if(group.masters, is_unreached));
+  if (!group.leader || group.voters() - unreached > group.voters() / 2) return;
+  reasons.push_back(fmt::format("{} of {} masters do not answer this command, and may run on the same machine",
+                                unreached, group.voters()));
+}
+
 }  // namespace
 
 Task<Result<AllServers>> list_all_servers(RealWorld& world, std::vector<Address> masters) {
@@ -233,7 +243,10 @@ Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> mast
   add_reasons(verdict.loss, all.servers, verdict.reasons);
   if (const MasterStatusReply* leader = all.group.leading(); leader && leader->stalled && !stopping.servers.empty())
     verdict.reasons.emplace_back("the leading master applies no changes, so writers cannot move to other chunkservers");
-  if (stopping.masters.empty()) co_return verdict;
+  if (stopping.masters.empty()) {
+    add_unreached_masters(all.group, verdict.reasons);
+    co_return verdict;
+  }
   // Last, because checking the chunks can take long.
   const SeenGroup group = co_await probe_masters(world, std::move(masters));
   for (std::string& reason : group.reasons_against(stopping.masters, false))
