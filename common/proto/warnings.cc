@@ -32,6 +32,8 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kMetadataRestored, "metadata_restored", kAttention,
      "'cairn metadata differences' lists them, 'cairn metadata accept' deletes them"},
     {WarningCode::kRestoreWaiting, "restore_waiting", kCritical, "start all chunkservers"},
+    {WarningCode::kBackupFailing, "backup_failing", kAttention,
+     "check the leader's log, and meanwhile use 'cairn metadata dump'"},
     {WarningCode::kChunkserverDown, "chunkserver_down", kAttention, "check its machine and log, and start it"},
     {WarningCode::kChunkserversDownTogether, "chunkservers_down_together", kAttention,
      "if they are lost for good: cairn server drain ID..."},

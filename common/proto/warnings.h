@@ -26,6 +26,7 @@ enum class WarningCode : uint8_t {
   kMetadataDamaged,
   kMetadataRestored,
   kRestoreWaiting,
+  kBackupFailing,
   kChunkserverDown,
   kChunkserversDownTogether,
   kChunkserverUnreachable,

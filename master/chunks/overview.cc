@@ -157,12 +157,7 @@ uint8_t Overview::needed_for_writing() const {
   return room_.least_copies(std::min({cluster.default_goal.copies(), cluster.default_min_copies, root_min_copies_}));
 }
 
-std::vector<Warning> Overview::warnings() const {
-  std::vector<Warning> out;
-  restored_.add_warnings(out);
-  refused_.add_warnings(out);
-  ClusterRecord cluster = room_.core.machine().cluster();
-  size_t alive = room_.servers.alive_count();
+void Overview::add_down_servers(std::vector<Warning>& out) const {
   if (room_.servers.cut_off()) {
     out.push_back(make_warning(WarningCode::kLeaderCutOff, "the leading master " +
                                                                room_.core.log().status().leader_address +
@@ -184,13 +179,6 @@ std::vector<Warning> Overview::warnings() const {
         room_.servers.gone(server.server) ? "if it is lost for good: cairn server remove " + to_string(server.server)
                                           : ""));
   }
-  if (std::optional<Duration> left = full_in()) {
-    const auto days = *left / std::chrono::days(1);
-    out.push_back(make_warning(
-        WarningCode::kFullSoon,
-        "at the current growth, the chunkservers will be full in " +
-            (days > 1 ? std::to_string(days) + " days" : std::to_string(*left / std::chrono::hours(1)) + " hours")));
-  }
   if (size_t fallen = room_.servers.view().fallen_together(); fallen > 0) {
     out.push_back(make_warning(
         WarningCode::kChunkserversDownTogether,
@@ -198,7 +186,18 @@ std::vector<Warning> Overview::warnings() const {
             " chunkservers went down together: the masters wait for them, and meanwhile copy only chunks with "
             "a single copy"));
   }
-  add_unnamed_places(out);
+}
+
+void Overview::add_obstacles_to_writing(std::vector<Warning>& out) const {
+  if (std::optional<Duration> left = full_in()) {
+    const auto days = *left / std::chrono::days(1);
+    out.push_back(make_warning(
+        WarningCode::kFullSoon,
+        "at the current growth, the chunkservers will be full in " +
+            (days > 1 ? std::to_string(days) + " days" : std::to_string(*left / std::chrono::hours(1)) + " hours")));
+  }
+  const ClusterRecord cluster = room_.core.machine().cluster();
+  const size_t alive = room_.servers.alive_count();
   if (alive < cluster.default_goal.servers_needed()) {
     out.push_back(make_warning(WarningCode::kTooFewChunkservers,
                                "goal " + std::to_string(cluster.default_goal.copies()) + " but only " +
@@ -219,6 +218,9 @@ std::vector<Warning> Overview::warnings() const {
                                    " cannot be written: too few chunkservers accept new chunks",
                                "start or add chunkservers, free space, or end a drain or a maintenance"));
   }
+}
+
+void Overview::add_chunk_troubles(std::vector<Warning>& out) const {
   const ColdCounters cold = room_.core.machine().counters().cold;
   if (const std::string obstacle = cold.chunks_in(ColdForm::kWaiting) > 0 ? coding_obstacle(room_) : "";
       !obstacle.empty())
@@ -242,8 +244,19 @@ std::vector<Warning> Overview::warnings() const {
     out.push_back(make_warning(WarningCode::kChunksUnderGoal, std::to_string(now.under_goal) +
                                                                   " chunks have fewer copies " +
                                                                   (coded ? "or parts " : "") + "than their goal"));
+}
+
+std::vector<Warning> Overview::warnings() const {
+  std::vector<Warning> out;
+  restored_.add_warnings(out);
+  refused_.add_warnings(out);
+  add_down_servers(out);
+  add_unnamed_places(out);
+  add_obstacles_to_writing(out);
+  add_chunk_troubles(out);
   add_removed_servers(room_.core.machine(), out);
   std::ranges::move(survival_.judge().warnings, std::back_inserter(out));
+  backups_.add_warnings(out);
   return out;
 }
 

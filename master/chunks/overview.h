@@ -70,7 +70,10 @@ class Overview {
   Space compute_space(Goal goal, uint8_t min_copies) const;
   bool lacks_copies_of_predecessor(ServerId server) const;
   bool is_replacing(ServerId server) const;
+  void add_down_servers(std::vector<Warning>& out) const;
   void add_unnamed_places(std::vector<Warning>& warnings) const;
+  void add_obstacles_to_writing(std::vector<Warning>& out) const;
+  void add_chunk_troubles(std::vector<Warning>& out) const;
 
   const ChunkRoom& room_;
   const DownCopies& down_;

@@ -324,7 +324,8 @@ class ClusterChecks {
                        data_places.size())},
           "some replicas fail together: add machines, or correct chunkserver.domain");
     }
-    if (!status.backup_trouble.empty()) {
+    const auto is_about_backups = [](const Warning& warning) { return has_code(warning, WarningCode::kBackupFailing); };
+    if (!status.backup_trouble.empty() && std::ranges::none_of(seen_.status.warnings, is_about_backups)) {
       add("backup", true, {"the chunkservers have no recent backup of the metadata: " + status.backup_trouble},
           "'cairn rescue' needs one; meanwhile use 'cairn metadata dump'");
     }

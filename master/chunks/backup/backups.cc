@@ -6,6 +6,7 @@
 
 #include "common/base/error_words.h"
 #include "common/base/log.h"
+#include "common/proto/warnings.h"
 #include "master/chunks/backup/backup_file.h"
 #include "master/core/dump_maker.h"
 #include "master/core/log_backup.h"
@@ -52,6 +53,7 @@ Task<Result<size_t>> drop_lost_backups(ChunkRoom* room) {
 void Backups::start() {
   tasks_.spawn(replace_lost());
   if (interval() == Duration::zero()) return;
+  started_ = room_.now();
   dumps_ = {.not_before = room_.now() + std::min(interval(), kDumpPause)};
   logs_ = {.not_before = room_.now() + std::min(interval(), kLogPause)};
   tasks_.spawn(run());
@@ -62,6 +64,13 @@ void Backups::keep_soon() {
   series.wanted = true;
   series.not_before = room_.now();
   due_.notify_all();
+}
+
+// A single failure is common, as when a chunkserver restarts, or a new cluster has none yet.
+void Backups::add_warnings(std::vector<Warning>& warnings) const {
+  if (failure().empty() || age().value_or(room_.now() - started_) <= 2 * interval()) return;
+  warnings.push_back(make_warning(WarningCode::kBackupFailing,
+                                  "the chunkservers have no recent backup of the metadata (" + failure() + ")"));
 }
 
 BackupPlan Backups::plan() const {

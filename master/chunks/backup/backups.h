@@ -31,6 +31,8 @@ class Backups {
   const std::string& failure() const { return dumps_.failure.empty() ? logs_.failure : dumps_.failure; }
   // See BackupPlan::age().
   std::optional<Duration> age() const { return plan().age(); }
+  // Warns while attempts fail and the backup is overdue.
+  void add_warnings(std::vector<Warning>& warnings) const;
 
  private:
   // Dumps and logs are written independently, because a dump can take longer than the interval.
@@ -52,6 +54,7 @@ class Backups {
   Condition due_;
   std::vector<KeptFile> files_;
   Series dumps_, logs_;
+  TimePoint started_{};
   TaskGroup tasks_;
 };
 

@@ -61,6 +61,24 @@ TEST(BackupsTest, AFailedAttemptIsNotLostData) {
   EXPECT_TRUE(backups_of(servers).empty());
 }
 
+TEST(BackupsTest, TheStatusWarnsWhileBackupsKeepFailing) {
+  SimServers servers(3, {.chunks = {.dump_interval_ms = 10'000, .audit_period_ms = 0}});
+  const auto warns = [&servers] {
+    const StatusReply status = servers.client.ask(StatusRequest{}).value();
+    return std::ranges::count(status.coded_warnings, "backup_failing", &Warning::code) > 0;
+  };
+  for (uint64_t id = 1; id <= 3; ++id)
+    servers[id].refuses = ErrorCode::kNotFound;
+  servers.run_for(12s);
+  EXPECT_FALSE(warns()) << "after one failure";
+  servers.run_for(15s);
+  EXPECT_TRUE(warns());
+  for (uint64_t id = 1; id <= 3; ++id)
+    servers[id].refuses.reset();
+  servers.run_for(15s);
+  EXPECT_FALSE(warns());
+}
+
 TEST(BackupsTest, ANewLeaderContinuesTheSchedule) {
   SimServers servers(3, {.chunks = {.dump_interval_ms = 600'000}});
   servers.run_for(100s);
