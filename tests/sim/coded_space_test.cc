@@ -27,14 +27,20 @@ class CodedSpace : public CodedTest {
     start(options);
     make("f", kFileBytes);
   }
-  // Leaves enough space for a new file, but not for a copy of "f".
-  void fill_disks() {
+  void fill_disk(size_t server, uint64_t free_bytes) {
+    MemoryDisk& disk = cluster().server(server).memory_disk();
+    disk.set_capacity(disk.space("/").value().total_bytes - store(server).space().free_bytes + free_bytes);
+  }
+  // By default, leaves enough space for a new file, but not for a copy of "f".
+  void fill_disks(uint64_t free_bytes = 5 * kMiB) {
     pass(10s);
-    for (size_t server = 0; server < cluster().servers(); ++server) {
-      MemoryDisk& disk = cluster().server(server).memory_disk();
-      disk.set_capacity(disk.space("/").value().total_bytes - store(server).space().free_bytes + 5 * kMiB);
-    }
+    for (size_t server = 0; server < cluster().servers(); ++server)
+      fill_disk(server, free_bytes);
     pass(1min);
+  }
+  void take_snapshot() {
+    const MetaOp snapshot = SnapshotOp{.name = "s"};
+    ASSERT_TRUE(on_mount<MutationReply>([&](FS& fs) { return change_trees(fs, kRootInode, snapshot); }));
   }
   void move_to_trash(const std::string& name) {
     const MetaOp keep = SetTreeOp{.trash_ms = 3'600'000};
@@ -86,8 +92,7 @@ TEST_F(CodedSpace, AWriterOfASingleColdCopyInASnapshotGetsNoSpace) {
   for (const char* name : {"f", "short"})
     set_cold_goal(name, 1);
   ASSERT_TRUE(soon([&] { return all_are(ColdForm::kCopies) && is_tidy(); }));
-  const MetaOp snapshot = SnapshotOp{.name = "s"};
-  ASSERT_TRUE(on_mount<MutationReply>([&](FS& fs) { return change_trees(fs, kRootInode, snapshot); }));
+  take_snapshot();
   fill_disks();
   EXPECT_TRUE(write("f", 0, "new").failed_with(ErrorCode::kNoSpace));
   EXPECT_TRUE(write("short", 0, "new"));
@@ -112,8 +117,7 @@ TEST_F(CodedSpace, ACodedFileInTheTrashCountsAsFreeWithTheSizeOfItsParts) {
 }
 
 TEST_F(CodedSpace, MaintenanceIsNoReasonToDeleteSnapshots) {
-  const MetaOp snapshot = SnapshotOp{.name = "s"};
-  ASSERT_TRUE(on_mount<MutationReply>([&](FS& fs) { return change_trees(fs, kRootInode, snapshot); }));
+  take_snapshot();
   ASSERT_TRUE(write("f", 0, "new"));
   for (size_t i = 0; i < 2; ++i) {
     const ServerId server = cluster().chunk_server(i)->server();
@@ -138,14 +142,33 @@ TEST_F(CodedSpace, TheAdviceToDeleteASnapshotIsSafeToPaste) {
 
 TEST_F(CodedSpace, TheTrashStaysWhileAServerWithSpaceIsDown) {
   move_to_trash("f");
-  MemoryDisk& disk = cluster().server(0).memory_disk();
-  disk.set_capacity(disk.space("/").value().total_bytes - store(0).space().free_bytes + 5 * kMiB);
+  fill_disk(0, 5 * kMiB);
   pass(301s);  // the mount's grants expire
   cluster().server(1).crash(Crash::kProcess);
   pass(3100ms);
   make("new", 100);
   pass(2s);
   EXPECT_EQ(machine().counters().trees.trash_entries, 1U);
+}
+
+TEST_F(CodedSpace, TheTrashStaysWhileAServerWithSpaceIsInMaintenance) {
+  move_to_trash("f");
+  fill_disk(0, 5 * kMiB);
+  pass(301s);  // the mount's grants expire
+  const ServerId server = cluster().chunk_server(1)->server();
+  ASSERT_TRUE(user().ask(CareForServerRequest{.server = server, .care = ServerCare::kMaintenance, .for_ms = 60'000}));
+  make("new", 100);
+  pass(2s);
+  EXPECT_EQ(machine().counters().trees.trash_entries, 1U);
+}
+
+TEST_F(CodedSpace, AWriterWaitsForTheRestartOfAServerWithSpace) {
+  fill_disk(0, 0);
+  pass(301s);  // the mount's grants expire
+  cluster().server(1).crash(Crash::kProcess);
+  pass(3100ms);
+  cluster().simulator().after(10s, [this] { cluster().start_server(1); });
+  make("new", 100);
 }
 
 }  // namespace

@@ -15,15 +15,20 @@ constexpr Duration kPlaceWait = std::chrono::seconds(3);
 constexpr Duration kPlacePause = std::chrono::milliseconds(200);
 constexpr Duration kRefusalRemembered = std::chrono::minutes(10);  // long enough for an alert
 
-// Whether writers have enough servers with space once those return that are down, but not out.
-bool is_room_only_away(const ChunkRoom& room) {
+// Whether writers have enough servers with space once those return that are in maintenance, or down but not out.
+bool is_room_only_away(const ChunkRoom& room, uint8_t min_copies) {
   const ClusterView view = room.servers.view();
   size_t up = 0, away = 0;
   for (const ServerView& server : view.servers()) {
     const bool unknown = !server.is_alive() && server.total_bytes == 0;  // to a new leader
-    if (server.is_in_layout() && (unknown || has_room(server, {}))) ++(server.is_alive() ? up : away);
+    if (server.is_in_layout() && (unknown || has_room(server, {}))) ++(server.takes_chunks() ? up : away);
   }
-  return away > 0 && up + away >= room.least_copies(room.core.machine().cluster().default_min_copies);
+  return away > 0 && up + away >= room.least_copies(min_copies);
+}
+
+uint8_t min_copies_of(const GrantChunksOp& op, const ClusterRecord& cluster) {
+  const Goal goal = op.goal.is_set() ? op.goal : cluster.default_goal;
+  return std::min(goal.copies(), op.min_copies != 0 ? op.min_copies : cluster.default_min_copies);
 }
 
 // `avoid`: servers that do not answer the client. This master may still hear them, so they are used if there are too
@@ -43,7 +48,7 @@ Task<Result<void>> NewChunks::place(GrantChunksOp& op) {
   for (;;) {
     Result<void> placed = place_now(op, kChunkSizeBytes);
     if (!placed.failed_with(ErrorCode::kNoSpace)) co_return placed;
-    const bool comes = room_comes();
+    const bool comes = room_comes(min_copies_of(op, room_.core.machine().cluster()));
     if (!comes || room_.now() >= until) {
       placed = place_now(op, kLeastRoomBytes);  // most files are smaller than a chunk
       if (comes && placed.failed_with(ErrorCode::kNoSpace)) co_return room_is_being_freed();
@@ -53,13 +58,15 @@ Task<Result<void>> NewChunks::place(GrantChunksOp& op) {
   }
 }
 
-bool NewChunks::room_comes() {
+bool NewChunks::room_comes(uint8_t min_copies) {
   const TimePoint now = room_.now();
   room_.need.asked(now);
-  if (!is_room_only_away(room_)) lacked_at_ = now;
+  if (min_copies == 0) min_copies = room_.core.machine().cluster().default_min_copies;
+  const bool away = is_room_only_away(room_, min_copies);
+  if (!away) lacked_at_ = now;
   if (room_.need.in_vain(now)) return false;
   const bool has_trash = room_.core.machine().counters().trees.trash_stored_bytes > 0;  // which is now purged
-  return has_trash || room_.servers.expects_space() || balancer_.frees_room() || garbage_.frees_room();
+  return away || has_trash || room_.servers.expects_space() || balancer_.frees_room() || garbage_.frees_room();
 }
 
 Task<void> NewChunks::pause() {
@@ -80,8 +87,7 @@ Result<void> NewChunks::place_now(GrantChunksOp& op, uint64_t room_bytes) {
   if (op.placements.size() > kMaxGrantsPerOp) return Error(ErrorCode::kInvalid, "too many chunks in one request");
   ClusterRecord cluster = room_.core.machine().cluster();
   const Goal goal = op.goal.is_set() ? op.goal : cluster.default_goal;
-  uint8_t min_copies = std::min(goal.copies(), op.min_copies != 0 ? op.min_copies : cluster.default_min_copies);
-  min_copies = room_.least_copies(min_copies);
+  const uint8_t min_copies = room_.least_copies(min_copies_of(op, cluster));
   const ChooseRequest request{.count = goal.servers_needed(),
                               .count_min = std::max<uint8_t>(min_copies, 1),
                               .room_bytes = room_bytes,

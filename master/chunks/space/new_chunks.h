@@ -20,8 +20,9 @@ class NewChunks {
 
   // See Chunks::place().
   Task<Result<void>> place(GrantChunksOp& op);
-  // Call this when a writer finds no space. True if some is being freed: the writer should try again after pause().
-  bool room_comes();
+  // Call this when a writer finds no space. True if some is being freed, or may return with a chunkserver: the writer
+  // should try again after pause(). `min_copies`: the writer's; 0: the cluster's default.
+  bool room_comes(uint8_t min_copies = 0);
   // When a writer last lacked space that the return of a chunkserver would not provide.
   TimePoint lacked_at() const { return lacked_at_; }
   Task<void> pause();

@@ -74,7 +74,7 @@ Task<Result<OpenChunkReply>> FailedReplicas::replace_now(ReplicaFailedRequest re
   Result<Raises::Raised> raised =
       co_await raises_.raise(request.chunk, request.session, without, full, {}, request.synced_sequence);
   if (raised.failed_with(ErrorCode::kNoSpace)) {
-    if (new_chunks_.room_comes()) co_return room_is_being_freed();
+    if (new_chunks_.room_comes(found->min_copies)) co_return room_is_being_freed();
     // The writer will give up its unwritten data. Some replicas may have accepted a part of it, but not on disk. Make
     // the replicas equal before the writer gets the error: what is read after its next fsync must be the same on every
     // replica, and survive a power failure. Until this succeeds, the writer keeps asking.

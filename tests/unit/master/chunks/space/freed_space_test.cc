@@ -80,6 +80,18 @@ TEST_F(FreedSpaceTest, OlderServersGetThreeHeartbeatsAfterADeletion) {
   EXPECT_NEAR(seconds_of_waiting(), 2.7, 0.7);
 }
 
+TEST_F(FreedSpaceTest, OneAbsentServerWithSpaceIsWorthWaitingForOnlyWithGoal1) {
+  servers_[2].space.free_bytes = servers_[3].space.free_bytes = 0;
+  servers_[1].kill();
+  servers_.run_for(5s);
+  for (const uint8_t goal : {1, 2}) {
+    const auto granted =
+        servers_.client.mutate(GrantChunksOp{.goal = goal, .placements = std::vector<std::vector<ServerId>>(1)});
+    ASSERT_FALSE(granted);
+    EXPECT_EQ(waits_for_room(granted.error()), goal == 1) << granted.error().message();
+  }
+}
+
 TEST_F(FreedSpaceTest, ALateCommitCannotAddAChunkThatWasGivenUp) {
   const InodeId file = servers_.client.make("new");
   auto granted = servers_.client.mutate(GrantChunksOp{.goal = 3, .placements = std::vector<std::vector<ServerId>>(1)});
