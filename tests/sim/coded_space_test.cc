@@ -171,5 +171,26 @@ TEST_F(CodedSpace, AWriterWaitsForTheRestartOfAServerWithSpace) {
   make("new", 100);
 }
 
+TEST_F(CodedSpace, AWriterOfAChunkInASnapshotWaitsUntilTheTrashIsPurged) {
+  take_snapshot();
+  make("rubbish", kFileBytes);
+  move_to_trash("rubbish");
+  fill_disks(0);
+  const Result<void> written = write("f", 0, "new");
+  EXPECT_TRUE(written) << written.error().message();
+  expect_intact();
+}
+
+TEST_F(CodedSpace, AWriterOfAChunkInASnapshotDoesNotWaitInVain) {
+  take_snapshot();
+  fill_disks(0);
+  for (int attempt = 0; attempt < 3; ++attempt) {
+    const TimePoint began = cluster().simulator().now();
+    EXPECT_TRUE(write("f", 0, "new").failed_with(ErrorCode::kNoSpace));
+    EXPECT_LT(cluster().simulator().now() - began, 5s);
+    pass(3s);
+  }
+}
+
 }  // namespace
 }  // namespace cairn

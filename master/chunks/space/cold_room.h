@@ -1,5 +1,5 @@
-// A writer of a cold chunk may need new copies, for which the chunkservers have no space. That has an error of its own:
-// purging the trash helps with this kNoSpace, but not with that of the masters' log.
+// A writer of a cold or shared chunk may need new copies, for which the chunkservers have no space. That has an error
+// of its own: purging the trash helps with this kNoSpace, but not with that of the masters' log.
 #pragma once
 
 #include <algorithm>
@@ -11,7 +11,7 @@
 namespace cairn {
 
 inline Error no_room_for_copies() {
-  return with_detail({ErrorCode::kNoSpace, "too few chunkservers have free space for copies of a cold chunk"},
+  return with_detail({ErrorCode::kNoSpace, "too few chunkservers have free space for new copies of a chunk"},
                      NoSpaceForCopies{});
 }
 inline bool lacks_room_for_copies(const Error& error) {

@@ -13,6 +13,7 @@ namespace cairn {
 
 namespace {
 constexpr int kAttemptsMax = 5;  // the chunk of the file was changed meanwhile
+constexpr uint64_t kCloneRoomBytes = 128 * kKiB;  // a clone shares all blocks except the few in the index
 
 std::vector<ServerId> live_holders(const ServerTable& servers, const ChunkRecord& chunk) {
   std::vector<ServerId> holders;
@@ -20,6 +21,16 @@ std::vector<ServerId> live_holders(const ServerTable& servers, const ChunkRecord
     if (replica.state == ReplicaState::kCurrent && servers.alive(replica.server)) holders.push_back(replica.server);
   }
   return holders;
+}
+
+// Whether enough holders are up, but too few servers report space for a clone, or for a copy to clone.
+bool is_too_full_to_clone(const ServerTable& servers, const ChunkRecord& chunk, size_t wanted) {
+  const std::vector<ServerId> holders = live_holders(servers, chunk);
+  const auto has_space = [&](ServerId id) {
+    return contains(holders, id) ? servers.find(id)->space.free_bytes >= kCloneRoomBytes
+                                 : servers.takes(id, chunk.allocated_bytes + kLeastRoomBytes);
+  };
+  return holders.size() >= wanted && std::cmp_less(std::ranges::count_if(servers.ids(), has_space), wanted);
 }
 }  // namespace
 
@@ -31,7 +42,7 @@ struct Unsharing::Copy {
   InodeId inode;
   ChunkId copy;
   size_t waiting = 0;
-  ErrorCode lack = ErrorCode::kTooFewReplicas;  // the error for too few copies; kNoSpace if a server was full
+  bool found_full = false;  // a server had no space for its clone
   std::vector<Raises::Answer> made;
   std::vector<ServerId> asked;
   Condition changed;
@@ -69,7 +80,7 @@ Task<void> Unsharing::clone_at(ServerId server, std::shared_ptr<Copy> unsharing)
   if (made) {
     unsharing->made.push_back({.server = server, .incarnation = made->incarnation, .status = made->status});
   } else {
-    if (made.failed_with(ErrorCode::kNoSpace)) unsharing->lack = ErrorCode::kNoSpace;
+    if (made.failed_with(ErrorCode::kNoSpace)) unsharing->found_full = true;
     room_.chunk_log.failed("master.clone_failed", made.error(), "chunk={} copy={} server={}", unsharing->part.id,
                            unsharing->copy, server);
   }
@@ -91,7 +102,7 @@ Task<void> Unsharing::clone_on(std::vector<ServerId> targets, std::shared_ptr<Co
 // deleted again afterwards.
 Task<Result<void>> Unsharing::clone_elsewhere(size_t missing, std::shared_ptr<Copy> unsharing) {
   const FileChunk& part = unsharing->part;
-  ChooseRequest choose;
+  ChooseRequest choose{.room_bytes = part.chunk.allocated_bytes + kLeastRoomBytes};
   choose.count = choose.count_min = static_cast<uint32_t>(missing);
   for (const ReplicaRecord& replica : part.chunk.replicas)
     choose.members.push_back(replica.server);
@@ -99,13 +110,12 @@ Task<Result<void>> Unsharing::clone_elsewhere(size_t missing, std::shared_ptr<Co
   if (sources.empty())
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(part.id) + " answers");
   const bool cold = is_too_cold_to_write(part.chunk, sources.size());
-  if (cold) choose.room_bytes = part.chunk.allocated_bytes + kLeastRoomBytes;
   Result<std::vector<ServerId>> chosen =
       choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
   if (!chosen && cold && only_space_helps(chosen.error(), room_.servers.view())) co_return no_room_for_copies();
-  if (!chosen) {
-    co_return Error(unsharing->lack, "copying chunk " + to_string(part.id) + ": " + chosen.error().message());
-  }
+  if (!chosen)
+    co_return Error(ErrorCode::kTooFewReplicas,
+                    "copying chunk " + to_string(part.id) + ": " + chosen.error().message());
   std::vector<Raises::Answer> filled =
       co_await raises_.order_copies(part.id, part.chunk.version, part.chunk.sequence, sources.front(), *chosen, true);
   std::vector<ServerId> targets;
@@ -148,6 +158,9 @@ Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
   Result<ChunkRecord> record = co_await in_copies(part.id);
   if (!record) co_return record.error();
   part.chunk = std::move(*record);
+  const size_t wanted = std::max<size_t>(part.chunk.min_copies, 1);
+  // A failed attempt leaves garbage. Its deletion would count as freed space, and keep the writer waiting in vain.
+  if (is_too_full_to_clone(room_.servers, part.chunk, wanted)) co_return no_room_for_copies();
   if (needs_comparing(room_, part.chunk)) {
     const Result<uint64_t> sequence = co_await check_replicas(&room_, {part.id, part.chunk});
     if (!sequence) co_return sequence.error();
@@ -163,11 +176,16 @@ Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
   if (!begun) co_return begun.error();
   command.copy = begun->grants.front().chunk;
   auto unsharing = std::make_shared<Copy>(room_.core.world().executor(), part, inode, command.copy);
-  const size_t wanted = std::max<size_t>(part.chunk.min_copies, 1);
   room_.cloning.insert(command.copy);
   Result<void> done = co_await clone_copies(wanted, unsharing);
   if (done && unsharing->made.size() < wanted)
-    done = Error(unsharing->lack, "chunk " + to_string(part.id) + " cannot be copied for its writer");
+    done = Error(ErrorCode::kTooFewReplicas, "chunk " + to_string(part.id) + " cannot be copied for its writer");
+  // A clone must stay on its source's disk. If only that disk is full, the trash must not be purged for it.
+  if (!done && unsharing->found_full) {
+    done = is_too_full_to_clone(room_.servers, part.chunk, wanted)
+               ? no_room_for_copies()
+               : Error(ErrorCode::kNoSpace, "the disks with chunk " + to_string(part.id) + " are full");
+  }
   if (done) {
     std::ranges::sort(unsharing->made, {}, &Raises::Answer::server);
     for (const Raises::Answer& answer : unsharing->made)
