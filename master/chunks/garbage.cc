@@ -22,6 +22,7 @@ constexpr Duration kRemovedLately = std::chrono::seconds(30);
 }  // namespace
 
 void Garbage::start() {
+  removed_at_ = room_.now();  // Machine::removals() lacks those before the last checkpoint
   tasks_.spawn(run());
 }
 

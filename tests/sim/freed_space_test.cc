@@ -81,6 +81,22 @@ TEST_F(FullCluster, AWriterWaitsForTheSpaceOfRemovedFiles) {
   EXPECT_EQ(try_to_write(cluster, "instead", 60 * kMiB), ErrorCode{});
 }
 
+TEST_F(FullCluster, AWriterWaitsForFilesThatWereRemovedBeforeTheMasterRestarted) {
+  SimCluster cluster(7, small_disks(3, kGiB));
+  ASSERT_TRUE(cluster.start());
+  ASSERT_EQ(try_to_write(cluster, "old", 8 * kMiB), ErrorCode{});
+  cluster.simulator().run_for(301s);  // the mount's grants expire
+  for (size_t i = 0; i < 3; ++i)
+    cluster.server(i).memory_disk().set_capacity(kGiB - cluster.chunk_server(i)->store().space().free_bytes);
+  cluster.simulator().run_for(20s);
+  ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [](FS& fs) { return fs.unlink(kRootInode, "old"); })), ErrorCode{});
+  cluster.stop_master(0);  // it writes a checkpoint, so the removal is not applied again
+  cluster.simulator().run_for(300ms);
+  if (cluster.master().running()) cluster.master().crash(Crash::kProcess);
+  cluster.start_master();
+  EXPECT_EQ(try_to_write(cluster, "new", 1000), ErrorCode{});
+}
+
 Task<Result<void>> write_and_report(FS& fs, size_t bytes, std::optional<Result<void>>* outcome) {
   *outcome = co_await write_new_file(fs, "large", bytes);
   co_return Result<void>();

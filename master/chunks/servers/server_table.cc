@@ -60,6 +60,8 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   server.incarnation = request.incarnation;
   server.space = share_of(request.server, request.space);
   server.freed.reported(request.space);
+  // It may have confirmed a deletion just before its restart or the election, and not have reported that space yet.
+  if (request.space.free_bytes < kChunkSizeBytes) server.freed.deleted();
   note_heartbeat(server);
   server.slow_until = {};
   server.since = server.beat;

@@ -80,6 +80,14 @@ TEST_F(FreedSpaceTest, OlderServersGetThreeHeartbeatsAfterADeletion) {
   EXPECT_NEAR(seconds_of_waiting(), 2.7, 0.7);
 }
 
+TEST_F(FreedSpaceTest, ARestartedServerGetsThreeHeartbeats) {
+  report(0, 0);
+  servers_[1].kill();
+  servers_[1].start(servers_.master);
+  servers_.run_for(300ms);
+  EXPECT_NEAR(seconds_of_waiting(), 2.7, 0.7);
+}
+
 TEST_F(FreedSpaceTest, OneAbsentServerWithSpaceIsWorthWaitingForOnlyWithGoal1) {
   servers_[2].space.free_bytes = servers_[3].space.free_bytes = 0;
   servers_[1].kill();
