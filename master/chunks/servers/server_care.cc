@@ -18,13 +18,14 @@ constexpr size_t kLabelBytesMax = 32;
 // The reason why the server's chunks cannot all move to other servers; empty if they can.
 std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal, bool has_parts) {
   uint64_t room = 0;
-  size_t others = 0;
+  size_t others = 0, with_room = 0;
   uint64_t used = 0;
   for (const ServerView& server : view.servers()) {
     if (server.draining) {
       used += server.total_bytes - std::min(server.total_bytes, server.free_bytes);
     } else if (server.takes_chunks()) {
       ++others;
+      with_room += takes_moved_copy(server) ? 1 : 0;
       room += server.room_bytes() - std::min(server.room_bytes(), server.total_bytes / 100 * kFreeForMoves);
     }
   }
@@ -37,7 +38,7 @@ std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal, b
         "coded files need {} machines: their parts stay on this server until another machine accepts chunks",
         kFourPlusTwo.machines_needed());
   }
-  if (room < used)
+  if (room < used || with_room < goal.servers_needed())
     return "the other chunkservers have too little free space for its chunks: add chunkservers or disks, or delete "
            "files";
   return {};

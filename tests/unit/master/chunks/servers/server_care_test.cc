@@ -102,6 +102,14 @@ TEST_F(ServerCareTest, TheWarningCountsAllDrainsAndTheSpaceThatMovesLeaveFree) {
   EXPECT_TRUE(care(servers, 2, ServerCare::kDrain).value().warning.contains("too little free space"));
 }
 
+TEST_F(ServerCareTest, AFullServerCannotTakeTheCopiesOfADrainedOne) {
+  SimServers servers(4);
+  servers[1].space.free_bytes = 99 * kGiB;
+  servers[2].space.free_bytes = kGiB;
+  servers.run_for(2s);
+  EXPECT_TRUE(care(servers, 1, ServerCare::kDrain).value().warning.contains("too little free space"));
+}
+
 TEST_F(ServerCareTest, OneServerIsEnoughForWritingIfTheRootHasGoal1) {
   SimServers servers(2);
   ASSERT_TRUE(care(servers, 1, ServerCare::kDrain));
