@@ -43,6 +43,7 @@ namespace {
 // Chunkservers look for a new leader every tenth of a second (ServerAgent). Those that have not registered after this
 // time are not waited for.
 constexpr Duration kServersWait = std::chrono::seconds(1);
+constexpr Duration kSilencePause = std::chrono::milliseconds(100);  // a heartbeat wakes no waiter
 constexpr Duration kRecoveryWait = std::chrono::seconds(10);
 constexpr int kOpenAttemptsMax = 5;
 // If one chunkserver returns, others often follow with their next heartbeat, and any of them may have the replica with
@@ -199,6 +200,18 @@ Task<void> Chunks::wait_for_servers() {
     Result<void> registered = co_await parts.room.work.wait_until(parts.room.clock(), until);
     if (!registered) co_return;
   }
+}
+
+Task<std::pair<uint64_t, uint64_t>> Chunks::space(Goal goal, uint8_t min_copies) {
+  co_await wait_for_servers();
+  ChunkRoom& room = parts_->room;
+  const size_t needed = std::clamp<uint8_t>(room.least_copies(min_copies), 1, std::max<uint8_t>(goal.copies(), 1));
+  const auto is_silent = [&room](ServerId id) { return !room.servers.alive(id) && !room.servers.gone(id); };
+  const TimePoint until = room.now() + std::chrono::milliseconds(room.options.server_gone_ms);
+  while (room.now() < until && room.servers.alive_count() < needed &&
+         std::ranges::any_of(room.servers.ids(), is_silent))
+    (void)co_await room.work.wait_until(room.clock(), room.now() + kSilencePause);
+  co_return overview().space(goal, min_copies);
 }
 
 Task<Result<void>> Chunks::place(SessionId session, GrantChunksOp& op) {

@@ -400,7 +400,8 @@ Task<Result<StatFsReply>> MetaService::stat_fs(StatFsRequest request, RpcRequest
   // For a directory, this is `df`. For a file, it is the space that fallocate may reserve, also on servers without the
   // label.
   const Goal goal = attributes->type == FileType::kDirectory ? attributes->goal : attributes->goal.with_label(0);
-  std::tie(reply.total_bytes, reply.free_bytes) = chunks_.overview().space(goal, attributes->min_copies);
+  const std::pair<uint64_t, uint64_t> space = co_await chunks_.space(goal, attributes->min_copies);
+  std::tie(reply.total_bytes, reply.free_bytes) = space;
   reply.inodes = core_.machine().counters().inodes;
   reply.inodes_free = decisions_.room_for_inodes();
   // Inode numbers that the session already has are free for it.

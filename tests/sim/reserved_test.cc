@@ -43,6 +43,13 @@ class Reserved : public ::testing::Test {
     return **found;
   }
 
+  void pause_servers_for(Duration time) {
+    for (size_t i = 0; i < cluster.servers(); ++i) {
+      cluster.server(i).pause();
+      cluster.simulator().after(time, [this, i] { cluster.server(i).resume(); });
+    }
+  }
+
   SimCluster cluster{3, {.mounts = 2}};
   OpenFile file;
 };
@@ -65,6 +72,27 @@ TEST_F(Reserved, RoomIsPromisedOnce) {
   EXPECT_TRUE(change(FS::RangeChange::kAllocate, 0, free - kMiB, false)) << "it has that already";
   EXPECT_TRUE(change(FS::RangeChange::kAllocate, free, kGiB, false).failed_with(ErrorCode::kNoSpace));
   EXPECT_TRUE(change(FS::RangeChange::kAllocate, 0, 2 * free, false).failed_with(ErrorCode::kNoSpace));
+}
+
+TEST_F(Reserved, ANewLeaderWaitsForTheSpaceOfItsChunkservers) {
+  pause_servers_for(std::chrono::seconds(8));
+  cluster.master().crash(Crash::kProcess);
+  cluster.start_master();
+  EXPECT_TRUE(change(FS::RangeChange::kAllocate, 0, kGiB, false));
+}
+
+TEST_F(Reserved, AShortSilenceOfTheChunkserversIsNoFullCluster) {
+  const uint64_t free = space_on(0).free;
+  pause_servers_for(std::chrono::seconds(8));
+  cluster.simulator().run_for(std::chrono::seconds(5));
+  EXPECT_EQ(space_on(0).free, free);
+}
+
+TEST_F(Reserved, ChunkserversThatStayDownHaveNoSpace) {
+  for (size_t i = 0; i < cluster.servers(); ++i)
+    cluster.server(i).crash(Crash::kProcess);
+  cluster.simulator().run_for(std::chrono::seconds(5));
+  EXPECT_EQ(space_on(0).free, 0);
 }
 
 }  // namespace
