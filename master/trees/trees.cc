@@ -226,7 +226,11 @@ Task<Result<StatFsReply>> Trees::adjust_space(StatFsRequest request, Goal goal, 
   const TreeCounters& trees = counters.trees;
   // The trash counts all its files with their copies, but coded ones take half of that.
   const auto saved = static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(counters.cold.saved_bytes), 0));
-  const uint64_t stored = trees.trash_stored_bytes;
+  // Purging frees nothing that a snapshot has, and the masters do not know which part of the trash that is.
+  const auto find_freed = [&trees](const RecordReader& records) -> Result<uint64_t> {
+    return records.snapshots.empty() ? trees.trash_stored_bytes : 0;
+  };
+  const uint64_t stored = core_.machine().read(ReadMode::kMemoryOnly, find_freed).value_or(0);
   const uint64_t trash_bytes = goal.data_bytes(stored - std::min(saved, stored / 2));
   if (trash_bytes > 0) space.free_bytes = std::min(space.total_bytes, space.free_bytes + trash_bytes);
   if (trees.limited_trees == 0) co_return space;

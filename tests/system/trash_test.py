@@ -348,6 +348,12 @@ def entries_expire_and_count_as_free(cluster):
     wait_for("df to count the trash as free", lambda: abs(free_mib() - empty) < 8)
     wait_for("the entry to expire", lambda: trash_paths(mount) == ["long/large"])
 
+    cairn("trash", "restore", f"{mount}/long/large")
+    cairn("snapshot", "create", mount)
+    os.unlink(f"{mount}/long/large")
+    assert trash_paths(mount) == ["long/large"]
+    wait_for("df to count what the snapshot keeps", lambda: free_mib() < empty - 35)
+
 
 def an_open_file_counts_with_its_present_size(cluster):
     (mount,) = start(cluster)
