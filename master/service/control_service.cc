@@ -35,6 +35,7 @@ ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept&
       certificates_(certificates),
       warnings_(warnings),
       exports_(core, kept, sessions),
+      server_care_(core.world().executor()),
       program_(std::move(program)) {}
 
 void ControlService::add_handlers(MethodTable& methods) {
@@ -46,7 +47,7 @@ void ControlService::add_handlers(MethodTable& methods) {
   });
   methods.add<ChunkReportRequest>([this](auto request, auto) { return chunks_.chunk_report(std::move(request)); });
   methods.add<RemoveServerRequest>([this](auto request, auto) { return chunks_.remove_server(request); });
-  methods.add<CareForServerRequest>([this](auto request, auto) { return chunks_.care_for_server(std::move(request)); });
+  methods.add<CareForServerRequest>([this](auto request, auto) { return care_for_server(std::move(request)); });
   methods.add<CheckStopRequest>([this](auto request, auto) { return chunks_.check_stop(std::move(request)); });
   methods.add<SetBalancingRequest>([this](auto request, auto) { return chunks_.set_balancing(request); });
   methods.add<ServerDisksRequest>([this](auto request, auto) { return server_disks(request); });
@@ -105,6 +106,18 @@ Task<Result<RevokeReply>> ControlService::revoke(RevokeRequest request) {
     }
   }
   reply.revoked = core_.machine().cluster().revoked;
+  co_return reply;
+}
+
+// One log entry sets both the drain and the maintenance of a server, so a request must see the result of the previous
+// one. Requests about a disk only go to its chunkserver, which may be slow.
+Task<Result<CareForServerReply>> ControlService::care_for_server(CareForServerRequest request) {
+  Semaphore::Permit turn;
+  if (request.folder.empty()) {
+    Semaphore::Permit locked = co_await server_care_.lock();
+    turn = std::move(locked);
+  }
+  Result<CareForServerReply> reply = co_await chunks_.care_for_server(std::move(request));
   co_return reply;
 }
 

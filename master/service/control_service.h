@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "common/rpc/rpc_typed.h"
+#include "common/runtime/sync.h"
 #include "master/access/client_rights.h"
-#include "master/access/file_paths.h"
 #include "master/chunks/chunks.h"
 #include "master/core/core.h"
 #include "master/core/method_table.h"
@@ -34,6 +34,7 @@ class ControlService {
   void on_revoked(std::function<void()> callback) { revoked_ = std::move(callback); }
 
  private:
+  Task<Result<CareForServerReply>> care_for_server(CareForServerRequest request);
   Task<Result<ServerDisksReply>> server_disks(ServerDisksRequest request);
   Task<Result<ActivityReply>> activity(ActivityRequest request);
   Task<Result<RevokeReply>> revoke(RevokeRequest request);
@@ -65,6 +66,7 @@ class ControlService {
   CertificateWatch& certificates_;
   WarningWatch& warnings_;
   ExportControl exports_;
+  Mutex server_care_;
   PathMemory locked_paths_;  // the dashboard lists the locks every 2 s
   std::string program_;
   std::function<void()> revoked_;

@@ -171,5 +171,16 @@ TEST_F(CheckStopTest, FilesWithoutChunksNeedTheirMinCopies) {
   EXPECT_EQ(check({1, 2}).takers_needed, 2U);
 }
 
+TEST_F(CheckStopTest, TwoOperatorsCanPrepareOneServerAtTheSameTime) {
+  const ServerId id{1};
+  const auto drain = servers_.client.begin(CareForServerRequest{.server = id, .care = ServerCare::kDrain});
+  const CareForServerRequest maintenance{.server = id, .care = ServerCare::kMaintenance, .for_ms = 600'000};
+  ASSERT_TRUE(servers_.client.ask(maintenance));
+  ASSERT_TRUE(servers_.master.done(drain, 5s));
+  const ServerStatus server = servers_.client.ask(StatusRequest{}).value().servers.front();
+  EXPECT_TRUE(server.draining);
+  EXPECT_GT(server.maintenance_ms, 0U);
+}
+
 }  // namespace
 }  // namespace cairn
