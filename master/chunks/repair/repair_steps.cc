@@ -128,6 +128,11 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
   if (copied.empty()) co_return Error(ErrorCode::kUnavailable, "copying to chunkserver " + to_string(step.target));
   ChunkLock lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
+  if (found ? found->version > step.version : found.failed_with(ErrorCode::kNotFound)) {
+    // The chunk was written or removed meanwhile. If this proposal fails, the audit finds the useless copy.
+    (void)co_await room_.core.propose(AddGarbage{step.target, {{step.chunk, step.version}}}, true);
+    co_return Result<void>();
+  }
   if (!found) co_return found.error();
   if (found->version != step.version || found->state != ChunkState::kSealed) co_return Result<void>();  // outdated
   if (*replaces_garbage) {

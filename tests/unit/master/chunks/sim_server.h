@@ -59,6 +59,7 @@ class SimServer {
   bool hangs = false;                  // takes orders and never answers them
   std::optional<ErrorCode> refuses{};  // refuses all orders
   Duration stat_delay{};               // before it looks which chunks it has
+  Duration copy_delay{};               // before a copy is complete
   bool doubtful = false;               // as in StatChunksReply
   uint64_t stat_incarnation = 1;       // likewise
   std::string boot;                    // part of its boot id
@@ -141,6 +142,7 @@ class SimServer {
     Task<Result<RaiseVersionReply>> copy(CopyChunkRequest request, RpcRequest) {
       Result<void> taken = co_await take("copy " + to_string(request.chunk) + " from " + request.source.address);
       if (!taken) co_return taken.error();
+      if (self.copy_delay > Duration::zero()) (void)co_await tasks.sleep_for(self.copy_delay);
       self.hold(request.chunk, request.version, kMiB, std::max<uint64_t>(request.sequence, 1));
       co_return status_of(request.chunk);
     }

@@ -41,6 +41,19 @@ TEST_F(ServerCareTest, ADrainedServerIsEmptied) {
   EXPECT_EQ(record.redundancy().copies(), 3u);
 }
 
+TEST_F(ServerCareTest, AFileThatIsRemovedWhileItMovesLeavesNoCopy) {
+  SimServers servers(4);
+  const SimServers::File file = servers.write("f");
+  auto& target = servers[1 + 2 + 3 + 4 - file.servers[0] - file.servers[1] - file.servers[2]];
+  target.copy_delay = 5s;
+  ASSERT_TRUE(care(servers, file.servers[0], ServerCare::kDrain));
+  ASSERT_TRUE(servers.master.simulator().run_until([&] { return target.count("copy") == 1; }, 20s));
+  ASSERT_TRUE(servers.client.mutate(UnlinkOp{.parent = kRootInode, .name = "f", .holders = {}}));
+  ASSERT_TRUE(servers.master.simulator().run_until([&] { return target.chunks.contains(file.chunk); }, 20s));
+  servers.run_for(90s);
+  EXPECT_FALSE(target.chunks.contains(file.chunk));
+}
+
 TEST_F(ServerCareTest, WhatHindersIsSaidAtOnce) {
   SimServers servers(3);
   const Result<CareForServerReply> done = care(servers, 1, ServerCare::kDrain);
