@@ -181,6 +181,19 @@ TEST_F(CodedSpace, AWriterOfAChunkInASnapshotWaitsUntilTheTrashIsPurged) {
   expect_intact();
 }
 
+TEST_F(CodedSpace, TheTrashStaysWhileAServerWithSpaceForACloneIsDown) {
+  take_snapshot();
+  make("rubbish", kFileBytes);
+  move_to_trash("rubbish");
+  fill_disks(10 * kMiB);
+  fill_disk(0, 0);
+  cluster().server(1).crash(Crash::kProcess);
+  pass(5s);
+  EXPECT_TRUE(write("f", 0, "new").failed_with(ErrorCode::kNoSpace));
+  pass(10s);
+  EXPECT_EQ(machine().counters().trees.trash_entries, 1U);
+}
+
 TEST_F(CodedSpace, AWriterOfAChunkInASnapshotDoesNotWaitInVain) {
   take_snapshot();
   fill_disks(0);

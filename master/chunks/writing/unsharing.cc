@@ -23,14 +23,18 @@ std::vector<ServerId> live_holders(const ServerTable& servers, const ChunkRecord
   return holders;
 }
 
-// Whether enough holders are up, but too few servers report space for a clone, or for a copy to clone.
+// Whether enough holders are up, but too few servers report space for a clone, or for a copy to clone. The trash is
+// then purged. So servers that are only away count, and promised space, which is an estimate, counts as free.
 bool is_too_full_to_clone(const ServerTable& servers, const ChunkRecord& chunk, size_t wanted) {
-  const std::vector<ServerId> holders = live_holders(servers, chunk);
   const auto has_space = [&](ServerId id) {
-    return contains(holders, id) ? servers.find(id)->space.free_bytes >= kCloneRoomBytes
-                                 : servers.takes(id, chunk.allocated_bytes + kLeastRoomBytes);
+    const LiveServer& server = *servers.find(id);
+    const bool holds = is_current_on(chunk, id);
+    if (servers.health(server) == ServerHealth::kDead || (server.draining && !holds)) return false;
+    const bool unknown = !servers.alive(id) && server.space.total_bytes == 0;  // to a new leader
+    return unknown || server.space.free_bytes >= (holds ? kCloneRoomBytes : chunk.allocated_bytes + kLeastRoomBytes);
   };
-  return holders.size() >= wanted && std::cmp_less(std::ranges::count_if(servers.ids(), has_space), wanted);
+  return live_holders(servers, chunk).size() >= wanted &&
+         std::cmp_less(std::ranges::count_if(servers.ids(), has_space), wanted);
 }
 }  // namespace
 
