@@ -5,7 +5,7 @@ import ctypes
 import os
 import tempfile
 
-from local_cluster import CAIRN, main, run
+from local_cluster import CAIRN, main, run, wait_for_data
 from support.system_calls import LIBC, outcome, same_as_locally
 
 
@@ -39,6 +39,16 @@ def directories_outlive_their_names(cluster):
         assert removed_directories(local) == removed_directories(f"{one}/elsewhere", f"{two}/elsewhere")
 
 
+def wait_until_stale(directory):
+    """The masters recall a deleted snapshot in the background. Until then, a mount may list it from its cache."""
+    def is_stale():
+        found = outcome(os.listdir, directory)
+        assert found == "ESTALE" or (isinstance(found, list) and found), found
+        return found == "ESTALE"
+
+    wait_for_data("ESTALE", is_stale)
+
+
 def lost_directories_do_not_look_empty(cluster):
     cluster.up()
     one, two = cluster.mount("one"), cluster.mount("two")
@@ -55,12 +65,13 @@ def lost_directories_do_not_look_empty(cluster):
         run([CAIRN, "snapshot", "delete", f"{one}/tree", "old"])
         assert outcome(list, half_read) == "ESTALE"
     for fd in held:
-        assert [outcome(os.listdir, fd), outcome(os.stat, "name", dir_fd=fd)] == ["ESTALE"] * 2
+        wait_until_stale(fd)
+        assert outcome(os.stat, "name", dir_fd=fd) == "ESTALE"
         os.close(fd)
     assert outcome(os.stat, f"{two}/tree/.snapshots/old") == "ENOENT"
     run(["rm", "-r", f"{one}/volume"])
     for mount in (snapshot, volume):
-        assert outcome(os.listdir, mount) == "ESTALE"
+        wait_until_stale(mount)
         cluster.umount(mount)
 
 
