@@ -109,8 +109,9 @@ def users_see_only_their_own_calls(cluster):
     cluster.up()
     mnt = cluster.mount()
     with program(cluster, "bobs", "echo x > f; sync f", f"{mnt}/secret", BOB):
-        wait_for("a slow call", lambda: "secret" in json.dumps(past(mnt)))
-        assert past(mnt, uid=ALICE) == [] and past(mnt, uid=BOB)
+        # On a busy machine, root's mkdir and the calls of `cairn trace` itself are slow, too.
+        wait_for("a slow call of Bob", lambda: any(call["program"] in ("bobs", "sync") and "secret" in call["path"] for call in past(mnt)))
+        assert {call["program"] for call in past(mnt, uid=ALICE)} <= {"cairn"} and past(mnt, uid=BOB)
         text = cairn("trace", mnt, "--", "sh", "-c", f"sleep 0.2; ls {mnt}/mine; true", uid=ALICE)
         assert f"{mnt}/mine = ENOENT" in text and "secret" not in text, text
 
