@@ -12,6 +12,7 @@
 #include "common/rpc/rpc_typed.h"
 #include "common/runtime/sync.h"
 #include "master/access/client_rights.h"
+#include "master/access/file_paths.h"
 #include "master/chunks/chunks.h"
 #include "master/core/core.h"
 #include "master/core/method_table.h"
