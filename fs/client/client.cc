@@ -185,7 +185,7 @@ void Client::connect_parts() {
   leases.set_busy([this](const Inode& inode) { return idle_leases.is_busy(inode); });
   leases.set_inodes_in([this](InodeId directory) { return inodes_in(names, directory); });
   locks.set_want_lease([this](InodeId inode) { tasks.spawn(ops::take_lease_for_locks(*this, inode)); });
-  locks.on_lost([this](const std::set<HandleId>& lost) { handles.locks_lost(lost); });
+  locks.on_lost(std::bind_front(&Handles::locks_lost, &handles));
 }
 
 Task<Result<void>> Client::start() {

@@ -106,12 +106,9 @@ bool FileLocks::any(InodeId inode) const {
   return found != states_.end() && !found->second.used.empty();
 }
 
-std::vector<InodeId> FileLocks::files_with(const std::function<bool(const FileLock&)>& matches) const {
-  std::vector<InodeId> files;
-  for (const auto& [inode, state] : states_) {
-    if (std::ranges::any_of(state.mine.all(), matches)) files.push_back(inode);
-  }
-  return files;
+SessionId FileLocks::session_of(InodeId inode, HandleId handle) const {
+  const auto found = states_.find(inode);
+  return found != states_.end() && handles_of(found->second).contains(handle) ? master_.session() : SessionId();
 }
 
 bool FileLocks::decides(InodeId inode, const State& state) const {
@@ -328,11 +325,9 @@ Task<Result<void>> FileLocks::tell_all(InodeId inode, State& state) {
   if (session != master_.session()) co_return session_ended(ErrorCode::kSessionEnded);
   if (reply.failed_with(ErrorCode::kConflict)) {
     // Another session has a conflicting lock, so the locks that were set here are lost.
-    std::set<HandleId> handles = handles_of(state);
-    state.mine = {};
+    lose(state);
     state.unsure = true;
     keep(inode, state, state.mine);
-    if (on_lost_) on_lost_(handles);
     tasks_->spawn(tell_later(inode));
     co_return Error(ErrorCode::kIo, "the locks of this file were lost");
   }
@@ -507,29 +502,30 @@ std::set<FileLocks::HandleId> FileLocks::handles_of(const State& state) {
   return handles;
 }
 
+void FileLocks::lose(State& state) {
+  if (on_lost_) on_lost_(state.mine.all(), handles_of(state));
+  state.mine = {};
+}
+
 Task<void> FileLocks::broken(InodeId inode) {
   if (!find(inode)) co_return;
   Using state(*this, inode);
   Semaphore::Permit guard = co_await state->mutex.lock();
-  const std::set<HandleId> handles = handles_of(*state);
-  state->mine = {};
+  lose(*state);
   keep(inode, *state, state->mine);
-  if (on_lost_) on_lost_(handles);
   // The program learns that all its locks are lost, so also remove any that were set since.
   state->unsure = true;
   Result<void> told = co_await tell_all(inode, *state);
   if (!told) tasks_->spawn(tell_later(inode));
 }
 
-std::set<FileLocks::HandleId> FileLocks::lost() {
-  std::set<HandleId> all;
+void FileLocks::lost() {
   for (auto& [inode, state] : states_) {
-    all.merge(handles_of(state));
-    state.mine = state.known = {};
+    lose(state);
+    state.known = {};
     state.unsure = false;
     state.record.erase();
   }
-  return all;
 }
 
 }  // namespace cairn

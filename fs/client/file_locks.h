@@ -30,8 +30,9 @@ class FileLocks {
   FileLocks(World& world, MasterLink& master, LeaseKeeper& leases, Duration request_timeout);
   // `want` takes the inode's exclusive lease in the background. Called when this would save requests for locks.
   void set_want_lease(std::function<void(InodeId)> want) { want_lease_ = std::move(want); }
-  // `callback` gets the handles that have lost their locks to an administrator or to another session.
-  void on_lost(std::function<void(const std::set<HandleId>&)> callback) { on_lost_ = std::move(callback); }
+  // `callback` gets the lost locks of one file, and the handles through which they were set.
+  using OnLost = std::function<void(const std::vector<FileLock>&, const std::set<HandleId>&)>;
+  void on_lost(OnLost callback) { on_lost_ = std::move(callback); }
   Task<void> stop() { return tasks_->stop(); }
   void abandon() { tasks_.reset(); }  // instead of stop(), for a simulated crash
 
@@ -42,7 +43,8 @@ class FileLocks {
   Task<void> release_owner(InodeId inode, uint64_t owner);
   Task<void> release_handle(InodeId inode, HandleId handle);
   bool any(InodeId inode) const;
-  std::vector<InodeId> files_with(const std::function<bool(const FileLock&)>& matches) const;
+  // The session with which the handle's locks end; 0 if the handle has no locks.
+  SessionId session_of(InodeId inode, HandleId handle) const;
 
   // Call before the exclusive lease is lowered or returned. Reports all locks to the master, which then decides.
   Task<void> hand_over(InodeId inode);
@@ -53,8 +55,8 @@ class FileLocks {
 
   // An administrator has removed all locks of the inode.
   Task<void> broken(InodeId inode);
-  // All locks have ended with the session. Returns the handles that had some.
-  std::set<HandleId> lost();
+  // All locks have ended with the session.
+  void lost();
 
   // Takes over the locks of the previous process. `is_open`: whether a handle still exists.
   void restore(const std::function<bool(HandleId)>& is_open);
@@ -100,13 +102,14 @@ class FileLocks {
   Task<void> tell_later(InodeId inode, std::optional<Duration> delay = {});
   void consider_lease(InodeId inode, State& state, const MutationReply& reply, uint64_t tenure);
   static std::set<HandleId> handles_of(const State& state);
+  void lose(State& state);  // drops the programs' locks, and reports that
 
   World& world_;
   MasterLink& master_;
   LeaseKeeper& leases_;
   const Duration request_timeout_;
   std::function<void(InodeId)> want_lease_;
-  std::function<void(const std::set<HandleId>&)> on_lost_;
+  OnLost on_lost_;
   std::map<InodeId, State> states_;
   uint64_t next_wait_ = 1;
   Counter& here_;

@@ -253,6 +253,7 @@ class FileSystem {
     bool drop_capability = false;       // security.capability
     std::optional<Ownership> owned_by;  // kConflict unless this is still the owner
     RequestId request = 0;
+    uint64_t handle = 0;  // of an ftruncate(2), which fails if the handle has lost its locks
   };
   virtual Task<Result<AttributesView>> set_attributes(InodeId inode, Changes changes) = 0;
   virtual Task<Result<std::string>> get_xattr(InodeId inode, std::string name) = 0;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/namespace/snapshot_inodes.h"
+#include "fs/client/sqlite_locks.h"
 #include "fs/client/write/file_writer.h"
 
 namespace cairn {
@@ -15,8 +16,12 @@ bool has_unseen_write_error(const Handles::Handle& handle) {
   return writer && handle.flags.write && handle.errors_seen != writer->error_count();
 }
 
+Error lost_locks_error() {
+  return {ErrorCode::kIo, "locks of this handle were lost"};
+}
+
 Result<void> first_unseen_error(const Handles::Handle& handle) {
-  if (handle.locks_lost) return Error(ErrorCode::kIo, "locks of this handle were lost");
+  if (handle.locks_lost || handle.needs_lock) return lost_locks_error();
   if (handle.earlier_error) return Error(*handle.earlier_error, "written data was lost");
   if (has_unseen_write_error(handle)) return handle.inode.writer()->last_error();
   return {};
@@ -56,6 +61,17 @@ bool Handles::take_locks_lost(Handle& handle) {
   if (!std::exchange(handle.locks_lost, false)) return false;
   keep(handle);
   return true;
+}
+
+Result<void> Handles::check_locks(Id id) {
+  Handle* handle = find(id);
+  if (handle && (take_locks_lost(*handle) || handle->needs_lock)) return lost_locks_error();
+  return {};
+}
+
+bool Handles::may_change(Id id, const FileSystem::StillWanted& wanted, Result<void>& why_not) {
+  why_not = !wanted || wanted() ? peek_error(id) : Error(ErrorCode::kInterrupted);
+  return why_not.has_value();
 }
 
 Result<void> Handles::unseen_error(Handle& handle) {
@@ -114,13 +130,21 @@ void Handles::session_lost() {
     handle.knows_changes_lost = false;
 }
 
-void Handles::locks_lost(const std::set<Id>& handles) {
+void Handles::locks_lost(const std::vector<FileLock>& locks, const std::set<Id>& handles) {
   for (Id id : handles) {
     Handle* handle = find(id);
     if (!handle) continue;
     handle->locks_lost = true;
+    // In both cases, the open transaction would overwrite what other processes have committed since.
+    if (std::ranges::any_of(locks, is_sqlite_exclusive)) handle->needs_lock = true;
+    if (std::ranges::any_of(locks, is_sqlite_writer)) fail_writers_in(handle->inode.parent);
     keep(*handle);
   }
+}
+
+void Handles::lock_taken(Id id) {
+  Handle* handle = find(id);
+  if (handle && !handle->locks_lost && std::exchange(handle->needs_lock, false)) keep(*handle);
 }
 
 void Handles::fail_writers_in(InodeId directory) {
@@ -141,6 +165,7 @@ void Handles::keep(Handle& handle) {
   if (handle.flags.append) kept.flags |= KeptHandle::kAppend;
   if (handle.flags.no_atime) kept.flags |= KeptHandle::kNoAtime;
   if (handle.locks_lost) kept.flags |= KeptHandle::kLocksLost;
+  if (handle.needs_lock) kept.flags |= KeptHandle::kNeedsLock;
   if (handle.after_loss) kept.flags |= KeptHandle::kAfterLoss;
   if (handle.may_be_in_call) kept.flags |= KeptHandle::kMayBeInCall;
   if (has_unseen_write_error(handle)) kept.error = static_cast<uint32_t>(handle.inode.writer()->last_error().code);
@@ -162,6 +187,7 @@ void Handles::restore(Inode& inode, const KeptHandle& kept, Record record) {
                           .append = has(KeptHandle::kAppend),
                           .no_atime = has(KeptHandle::kNoAtime)},
                 .locks_lost = has(KeptHandle::kLocksLost),
+                .needs_lock = has(KeptHandle::kNeedsLock),
                 .may_be_in_call = has(KeptHandle::kMayBeInCall),
                 .after_loss = has(KeptHandle::kAfterLoss),
                 .id = kept.handle,

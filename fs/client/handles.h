@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <unordered_map>
+#include <vector>
 
 #include "fs/client/file_system.h"
 #include "fs/client/inode.h"
@@ -22,6 +23,7 @@ class Handles {
     OpenFlagsFs flags;
     uint64_t errors_seen = 0;
     bool locks_lost = false;  // and not reported yet
+    bool needs_lock = false;  // it cannot change the file until it has taken a lock again
     std::optional<ErrorCode> earlier_error;  // not from the inode's writer, and not reported yet
     bool knows_changes_lost = false;         // it has returned EIO since Inode::changes_lost was set
     bool may_be_in_call = false;             // see FileSystem::write_may_continue()
@@ -51,12 +53,16 @@ class Handles {
   void write_may_continue(Id id, bool may_continue);
   // Call when a session has ended. Earlier errors do not cover its losses.
   void session_lost();
-  void locks_lost(const std::set<Id>& handles);
-  // Reports an error to the handles that can write to files in this directory, or may do so. 0: in any directory.
-  void fail_writers_in(InodeId directory);
+  void locks_lost(const std::vector<FileLock>& locks, const std::set<Id>& handles);  // of one file
+  void lock_taken(Id id);
   // Returns whether the handle must report lost locks, which then counts as reported. Lost data does not: a program
   // that only takes its lock again must not get a successful fsync.
   bool take_locks_lost(Handle& handle);
+  // Likewise for a truncation, which also fails while the handle needs a lock.
+  Result<void> check_locks(Id id);
+  // Whether a change may still be made after its waits, in which the handle may have lost its locks. If not, `why_not`
+  // becomes the error.
+  bool may_change(Id id, const FileSystem::StillWanted& wanted, Result<void>& why_not);
 
   // ---- for the mount's next process
   // Call it when the inode's writer has a new error.
@@ -66,6 +72,8 @@ class Handles {
   void writes_lost(const Inode& inode);
 
  private:
+  // Reports an error to the handles that can write to files in this directory, or may do so. 0: in any directory.
+  void fail_writers_in(InodeId directory);
   // Returns whether the handle's call had parts before. The next write then begins a new call.
   bool end_call(Handle& handle);
   void keep(Handle& handle);

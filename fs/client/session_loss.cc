@@ -1,7 +1,5 @@
 #include "fs/client/session_loss.h"
 
-#include "fs/client/sqlite_locks.h"
-
 namespace cairn {
 
 Task<void> SessionLoss::run() {
@@ -12,10 +10,7 @@ Task<void> SessionLoss::run() {
   parts_.leases.lost();
   parts_.orders.lost();
   parts_.handles.session_lost();
-  // The transaction would overwrite what other processes have appended to the log since.
-  for (const InodeId file : parts_.locks.files_with(is_sqlite_writer))
-    parts_.handles.fail_writers_in(parts_.inodes.get(file).parent);
-  parts_.handles.locks_lost(parts_.locks.lost());
+  parts_.locks.lost();
   parts_.inodes.forget_all();
   parts_.names.clear();
   parts_.ranges.clear();

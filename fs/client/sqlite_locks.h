@@ -1,5 +1,5 @@
-// Recognizes the locks that SQLite in WAL mode takes on DATABASE-shm. They guard another file, its log, and SQLite
-// silently repeats a lock call that fails. So a single EIO on their handle would not tell it that they were lost.
+// Recognizes the locks of SQLite, because a single EIO on their handle does not stop SQLite when they are lost
+// (docs/decisions/008-locks.md).
 //
 // Pure functions.
 #pragma once
@@ -12,8 +12,15 @@ namespace cairn {
 
 inline constexpr uint64_t kSqliteWriterByte = 120;
 inline constexpr uint64_t kSqliteLastReaderByte = 127;
+inline constexpr uint64_t kSqlitePendingByte = 0x40000000;
+inline constexpr uint64_t kSqliteLastSharedByte = kSqlitePendingByte + 511;
 
-// One of the locks that each transaction takes.
+// Its holder changes the database itself, and rolls these changes back after any error.
+inline bool is_sqlite_exclusive(const FileLock& lock) {
+  return lock.start >= kSqlitePendingByte && lock.end == kSqliteLastSharedByte && lock.mode == LockMode::kExclusive;
+}
+
+// One of the locks that each transaction in WAL mode takes on DATABASE-shm. SQLite silently repeats such a call.
 inline bool is_sqlite_transaction(const FileLock& lock) {
   return lock.start >= kSqliteWriterByte && lock.end <= kSqliteLastReaderByte;
 }

@@ -326,10 +326,11 @@ void Requests::handle_attributes(fuse_lowlevel_ops& ops) {
     Requests& own = requests_of(request);
     own.start(fuse_ops::get_attributes(own.mount_, own.reply_to(request), InodeId(inode), file != nullptr));
   };
-  ops.setattr = [](fuse_req_t request, fuse_ino_t inode, struct stat* attributes, int to_set, fuse_file_info*) {
+  ops.setattr = [](fuse_req_t request, fuse_ino_t inode, struct stat* attributes, int to_set, fuse_file_info* file) {
     Requests& own = requests_of(request);
     bool kill = (own.channel_.argument<fuse_setattr_in>().valid & FATTR_KILL_SUIDGID) != 0;  // libfuse 3.14 omits it
     FileSystem::Changes changes = changes_of(*attributes, static_cast<unsigned>(to_set), kill);
+    if (file && changes.size) changes.handle = file->fh;
     own.start(fuse_ops::set_attributes(own.mount_, own.reply_to(request), InodeId(inode), changes, caller_of(request)));
   };
   ops.statfs = [](fuse_req_t request, fuse_ino_t inode) {

@@ -517,7 +517,7 @@ Task<void> KernelRun::do_resize(Worker& worker) {
   SimKernel& vfs = *kernel(worker.mount);
   history->written[worker.mount] = kNever;
   int error = 0;
-  if (grows) through(call, file);
+  through(call, file);
   if (grows) {
     std::string data = cells_of(write, *size, (to - cells) * kCellBytes);
     Sys<uint64_t> done = co_await vfs.write(file, *size, data);

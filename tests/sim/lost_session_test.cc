@@ -62,8 +62,13 @@ class LostSession : public testing::TestWithParam<SessionEnd> {
     const auto make = [parent](FS& fs) { return fs.make_directory(parent, "d", 0755, {}); };
     return cluster_->run<Result<Entry>>(0, make).value()->attributes.inode;
   }
-  int lock() {
-    return errno_of([this](FS& fs) { return fs.set_lock(file_.handle, {.owner = 1}, nullptr); });
+  int lock(const FileLock& wanted = {.owner = 1}) {
+    return errno_of([&](FS& fs) { return fs.set_lock(file_.handle, wanted, nullptr); });
+  }
+  int truncate() {
+    const auto cut = [this](FS& fs) { return fs.set_attributes(file_.inode, {.size = 1, .handle = file_.handle}); };
+    const Result<AttributesView> result = cluster_->run<Result<AttributesView>>(0, cut).value();
+    return result ? 0 : result.error().as_errno();
   }
   int write(RequestId request = 0) {
     return errno_of([&](FS& fs) { return fs.write(file_.handle, 0, Buffer::copy_of("data"), {}, request); });
@@ -150,6 +155,27 @@ TEST_P(LostSession, TheErrorOfALockDoesNotHideLostData) {
   EXPECT_EQ(fsync(), 0);
 }
 
+TEST_P(LostSession, ATruncationReportsTheLostLockButNotTheLostData) {
+  EXPECT_EQ(truncate(), EIO);
+  EXPECT_EQ(truncate(), 0);
+  EXPECT_EQ(fsync(), EIO);
+}
+
+TEST_P(LostSession, SqliteCannotRollBackWithoutItsLock) {
+  const FileLock exclusive{.owner = 1, .mode = LockMode::kExclusive, .start = 0x40000000, .end = 0x400001ff};
+  EXPECT_EQ(fsync(), EIO);
+  EXPECT_EQ(lock(exclusive), 0);
+  for (int loss = 0; loss < 2; ++loss) {  // the second process must inherit the state
+    end_session();
+    EXPECT_EQ(write(), EIO);
+    EXPECT_EQ(truncate(), EIO);
+    EXPECT_EQ(write(), EIO);
+  }
+  EXPECT_EQ(lock(exclusive), 0);
+  EXPECT_EQ(write(), 0);
+  EXPECT_EQ(truncate(), 0);
+}
+
 TEST_P(LostSession, ADirectoryReportsItsLossMuchLater) {
   cluster_->simulator().run_for(10s);
   for (const int expected : {EIO, 0})
@@ -159,6 +185,71 @@ TEST_P(LostSession, ADirectoryReportsItsLossMuchLater) {
 INSTANTIATE_TEST_SUITE_P(All, LostSession,
                          testing::Values(SessionEnd::kMachineSleeps, SessionEnd::kNextProcessIsLate,
                                          SessionEnd::kNextProcessGivesUp));
+
+// A change waits for the masters, and its lock ends meanwhile.
+enum class WaitingChange { kWrite, kAppend, kPunch, kTruncate, kExtend, kClone };
+class LostLock : public testing::TestWithParam<WaitingChange> {
+ protected:
+  static Task<void> change(FS* fs, OpenFile source, OpenFile file, std::optional<int>* error) {
+    const auto note = [error](const auto& result) { *error = result ? 0 : result.error().as_errno(); };
+    if (GetParam() == WaitingChange::kWrite) {
+      const auto done = co_await fs->write(file.handle, 0, Buffer::copy_of("late"));
+      note(done);
+    } else if (GetParam() == WaitingChange::kAppend) {
+      const auto done = co_await fs->append(file.handle, Buffer::copy_of("late"));
+      note(done);
+    } else if (GetParam() == WaitingChange::kPunch) {
+      const auto done = co_await fs->change_range(file.handle, FS::RangeChange::kPunch, 0, 4, true, {});
+      note(done);
+    } else if (GetParam() == WaitingChange::kClone) {
+      const auto done = co_await fs->copy_range(source.handle, 0, file.handle, 0, 2 * kMiB, {});
+      note(done);
+    } else {
+      const uint64_t size = GetParam() == WaitingChange::kTruncate ? 0 : 2;
+      const auto done = co_await fs->set_attributes(file.inode, {.size = size, .handle = file.handle});
+      note(done);
+    }
+  }
+  // `silence`: how long the mount is cut off before the change begins.
+  static void expect_no_effect(Duration silence) {
+    SimCluster cluster(5, {.mounts = 2});
+    ASSERT_TRUE(cluster.start());
+    const auto run = [&cluster]<class Call>(size_t mount, Call call) { return *cluster.run<Result<void>>(mount, call); };
+    const OpenFile file = **cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "f"); });
+    const OpenFile source = **cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "source"); });
+    ASSERT_TRUE(run(0, [&](FS& fs) { return fs.write(source.handle, kMiB, Buffer::copy_of("end")); }));
+    ASSERT_TRUE(run(0, [&](FS& fs) { return fs.fsync(source.handle, false); }));
+    ASSERT_TRUE(run(0, [&](FS& fs) { return fs.set_lock(file.handle, {.owner = 1}, nullptr); }));
+    const auto content = [&] {
+      const auto read = [&](FS& fs) { return read_range(fs, file.inode, 0, 100); };
+      std::string text;
+      const Payload parts = **cluster.run<Result<Payload>>(1, read);
+      for (const Buffer& part : parts)
+        text += part.view();
+      return text;
+    };
+    ASSERT_EQ(content(), "");  // this ends the exclusive lease
+    cluster.simulator().block(cluster.mount_node(0), cluster.master(0));
+    cluster.simulator().run_for(silence);
+    std::optional<int> error;
+    cluster.mount_node(0).spawn(change(cluster.file_system(0), source, file, &error));
+    cluster.simulator().run_for(15s);
+    ASSERT_TRUE(run(1, [&](FS& fs) { return overwrite(fs, file.inode, "newer"); }));
+    cluster.simulator().unblock_all();
+    ASSERT_TRUE(cluster.simulator().run_until([&] { return error.has_value(); }, 60s));
+    EXPECT_EQ(error, EIO);
+    EXPECT_EQ(content(), "newer");
+  }
+};
+
+TEST_P(LostLock, FailsAChangeThatWaits) {
+  expect_no_effect(0s);
+  expect_no_effect(12s);
+}
+
+INSTANTIATE_TEST_SUITE_P(All, LostLock,
+                         testing::Values(WaitingChange::kWrite, WaitingChange::kAppend, WaitingChange::kPunch,
+                                         WaitingChange::kTruncate, WaitingChange::kExtend, WaitingChange::kClone));
 
 }  // namespace
 }  // namespace cairn

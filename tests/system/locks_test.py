@@ -2,6 +2,7 @@
 for processes on one mount and on two. Also waiting, signals, deadlocks, crashes, and SQLite."""
 
 import concurrent.futures
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -489,6 +490,31 @@ def sqlite_in_wal_mode_admits_one_mount_at_a_time(cluster):
     assert count(there) == ""
 
 
+def sqlite_without_its_lock_undoes_no_commit(cluster):
+    cluster.up()
+    mnt = cluster.mount()
+    loser, other = players(2)
+    try:
+        for mode, locked, ending in (("delete", "db", "rollback"), ("delete", "db", "commit"), ("wal", "db-shm", "commit")):
+            directory = tempfile.mkdtemp(dir=mnt)
+            path = f"{directory}/db"
+            rows = "with recursive r(n) as (select 1 union select n + 1 from r limit 60) insert into t select 0, zeroblob(3000) from r"
+            # The small cache makes SQLite write before the commit.
+            for statement in (f"pragma journal_mode={mode}", "create table t (n, b)", rows, "pragma cache_size=10", "begin", "update t set n = 2"):
+                assert loser.ask("sql", path, statement) == "ok"
+            run([CAIRN, "lock", "break", f"{directory}/{locked}"])
+            for statement in (rows, "update t set n = 3"):
+                assert other.ask("sql", path, statement) == "ok"
+            assert loser.ask("sql", path, ending) != "ok" or ending == "rollback"
+            with contextlib.closing(sqlite3.connect(path)) as db:
+                assert db.execute("select n, count(*) from t group by n").fetchall() == [(3, 120)], (mode, ending)
+            if mode != "wal":
+                assert loser.ask("sql", path, rows) == "ok", "the next transaction takes new locks"
+    finally:
+        loser.end()
+        other.end()
+
+
 # ---- failures of masters
 
 def the_first_calls_after_a_sleep_succeed(cluster):
@@ -562,7 +588,7 @@ TESTS = [one_mount_is_like_a_local_directory, two_mounts_are_like_a_local_direct
          getlk_names_who_is_here, whoever_dies_lets_go, a_closed_descriptor_takes_its_process_locks,
          a_late_end_of_a_handle_takes_no_later_lock, a_mount_ends_though_somebody_waits_for_a_lock, breaking_tells_the_holder,
          the_first_calls_after_a_sleep_succeed, sqlite_on_one_mount_asks_nobody_for_locks, sqlite_writers_on_two_mounts_lose_nothing,
-         sqlite_in_wal_mode_admits_one_mount_at_a_time]
+         sqlite_in_wal_mode_admits_one_mount_at_a_time, sqlite_without_its_lock_undoes_no_commit]
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["--player"]:

@@ -194,7 +194,7 @@ Task<Result<void>> MasterLink::wait_valid(TimePoint deadline) {
   co_return tasks_.stop_requested() ? Result<void>(ErrorCode::kCancelled) : Result<void>();
 }
 
-Task<Result<MutationReply>> MasterLink::mutate(MetaOp op, RequestId request) {
+Task<Result<MutationReply>> MasterLink::mutate(MetaOp op, RequestId request, SessionId only_in) {
   const TimePoint deadline = world_.clock().now() + options_.request_timeout;
   for (QuotaRetry retry;;) {
     // If this machine was asleep, the masters may have ended the session. Find out before sending the change: if an
@@ -202,7 +202,7 @@ Task<Result<MutationReply>> MasterLink::mutate(MetaOp op, RequestId request) {
     // valid, the attempt returns the reason.
     (void)co_await wait_valid(deadline);
     const SessionId session = session_;
-    Result<MutationReply> reply = co_await mutate_until(op, deadline, {.request = request});
+    Result<MutationReply> reply = co_await mutate_until(op, deadline, {.request = request, .only_in = only_in});
     if (reply.failed_with(ErrorCode::kSessionEnded) && session != session_) continue;
     const std::optional<Duration> pause = reply ? std::nullopt : retry.pause_after(reply.error());
     if (!pause || world_.clock().now() + *pause >= deadline) co_return reply;
@@ -212,12 +212,7 @@ Task<Result<MutationReply>> MasterLink::mutate(MetaOp op, RequestId request) {
 }
 
 Task<Result<MutationReply>> MasterLink::mutate_in(SessionId session, MetaOp op) {
-  TimePoint deadline = world_.clock().now() + options_.request_timeout;
-  Result<void> replaced = co_await wait_replaced(deadline);
-  if (!replaced) co_return replaced.error();
-  if (session_ != session) co_return session_ended(ErrorCode::kIo);
-  Result<MutationReply> reply = co_await mutate_until(std::move(op), deadline);
-  co_return reply;
+  return mutate_until(std::move(op), request_deadline(), {.only_in = session});
 }
 
 Task<Result<void>> MasterLink::wait_replaced(TimePoint deadline) {
@@ -271,6 +266,7 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
   Result<void> replaced = co_await wait_replaced(deadline);
   if (!replaced) co_return replaced.error();
   if (tag.sequence != 0 && session_ != before) co_return session_ended(ErrorCode::kIo);
+  if (tag.only_in && session_ != tag.only_in) co_return session_ended(ErrorCode::kIo);
   if (is_abandoned(tag.request)) co_return Error(ErrorCode::kInterrupted);
   MutateRequest request{.session = session_, .now = now(), .op = std::move(op)};
   SentChange sent;

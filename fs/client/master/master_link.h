@@ -73,6 +73,7 @@ struct ChangeTag {
   RequestId request = 0;
   uint32_t journal_entries = 0;
   uint64_t sequence = 0;  // not 0: it is sent under this number, that of one of MasterLink::unanswered()
+  SessionId only_in;      // not 0: it fails with kIo in any other session
 };
 
 class MasterLink final : public ChunkMaster {
@@ -132,8 +133,8 @@ class MasterLink final : public ChunkMaster {
 
   // Makes a change that means the same in any session: if the session has ended, it is made in the next one. An answer
   // that arrives after the session was replaced contains no lease. Repeats it if a quota may allow it soon
-  // (QuotaRetry).
-  Task<Result<MutationReply>> mutate(MetaOp op, RequestId request = 0);
+  // (QuotaRetry). `only_in`: see ChangeTag.
+  Task<Result<MutationReply>> mutate(MetaOp op, RequestId request = 0, SessionId only_in = {});
   // Makes a change in the current session. kSessionEnded: the session has ended, and the change was not made. After
   // other errors, see outcome_unknown().
   Task<Result<MutationReply>> mutate_until(MetaOp op, TimePoint deadline, ChangeTag tag = {});

@@ -40,7 +40,7 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   if (offset > kMaxFileSizeBytes || length > kMaxFileSizeBytes - offset) co_return Error(ErrorCode::kFileTooBig);
   // Programs ignore errors of this call, so a loss must still be reported by a write or an fsync.
-  const Result<void> unseen = client.handles.peek_error(id);
+  Result<void> unseen = client.handles.peek_error(id);
   if (!unseen && change != FileSystem::RangeChange::kAllocate) co_return unseen;
   Inode& inode = handle->inode;
   Using use(inode);
@@ -53,7 +53,9 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
     if (!room) co_return room;
   } else {
     auto zero = [&](const StillWanted& paid) { return without_offset(writer.zero(offset, length, paid)); };
-    done = co_await client.charges.change_content(inode, [](uint64_t size) { return size; }, wanted, zero);
+    const StillWanted allowed = [&] { return client.handles.may_change(id, wanted, unseen); };
+    done = co_await client.charges.change_content(inode, [](uint64_t size) { return size; }, allowed, zero);
+    if (!unseen) co_return unseen;
   }
   if (done && change != FileSystem::RangeChange::kPunch) {
     auto end = [&](uint64_t size) {

@@ -64,13 +64,14 @@ Task<Result<void>> try_clone(Client& client, const Range& from, const Range& to,
   if (!ready) co_return ready;
   // A commit of a chunk from before the clone must not reach the master after it.
   Semaphore::Permit no_commits = co_await target.pause_commits();
-  if (to.wanted && !to.wanted()) co_return Error(ErrorCode::kInterrupted);
+  if (!client.handles.may_change(to.handle, to.wanted, ready)) co_return ready;
+  const SessionId only_in = client.locks.session_of(to.inode.id(), to.handle);
   CloneRangeOp op{.source = from.inode.id(),
                   .source_offset = from.offset,
                   .target = to.inode.id(),
                   .target_offset = to.offset,
                   .length = length};
-  Result<MutationReply> reply = co_await change_inode(client, op, to.inode.id(), 0);
+  Result<MutationReply> reply = co_await change_inode(client, op, to.inode.id(), 0, only_in);
   if (!reply && outcome_unknown(reply.code())) target.size_in_doubt();
   if (!reply) co_return reply.error();
   uint64_t first = chunk_index(to.offset);

@@ -15,6 +15,7 @@ Task<Result<void>> set_lock(Client& client, HandleId id, FileLock lock, std::sha
       co_return Error(ErrorCode::kIo, "locks of this handle were lost");
     }
     Result<void> set = co_await client.locks.set(handle->inode.id(), id, lock, wait);
+    if (set && lock.mode != LockMode::kUnlock) client.handles.lock_taken(id);
     // If the program has lost no locks with the session, it gets the lock in the new one.
     if (!set.failed_with(ErrorCode::kSessionEnded)) co_return set;
   }

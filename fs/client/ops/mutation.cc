@@ -245,7 +245,8 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
   co_return reply;
 }
 
-Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inode, RequestId request) {
+Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inode, RequestId request,
+                                         SessionId only_in) {
   if (std::optional<KeptEffect> earlier = client.effects.take_earlier(request)) {
     Result<MutationReply> reply = co_await earlier_reply(client, *earlier);
     co_return reply;
@@ -257,7 +258,7 @@ Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inod
     if (!reported) co_return reported.error();
   }
   Changing changing(client, {}, inode);
-  Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request);
+  Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request, only_in);
   if (reply) {
     client.effects.changed(request, *reply);
     client.inodes.changed_there(reply->attributes);

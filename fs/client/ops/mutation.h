@@ -28,7 +28,9 @@ Task<Result<InodeId>> inode_named(Client& client, InodeId directory, std::string
 Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<NameChange> names, RequestId request,
                                          InodeId inode = {});
 // Makes a change of one inode's attributes. To update an open file, the caller must pass the reply to View::learn().
-Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inode, RequestId request);
+// `only_in`: see ChangeTag.
+Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inode, RequestId request,
+                                         SessionId only_in = {});
 // Rebuilds the reply to a change that a previous process has made, with the current attributes and without leases.
 // `opens`: it has created an open file.
 Task<Result<MutationReply>> earlier_reply(Client& client, KeptEffect effect, bool opens = false);

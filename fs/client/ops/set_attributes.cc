@@ -43,7 +43,10 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   Inode& inode = client.inodes.get(id);
   Using use(inode);
   const bool done_before = client.effects.has_earlier(changes.request);
+  // Without its lock, a truncation would cut off what others have written since.
+  const SessionId only_in = client.locks.session_of(id, changes.handle);
   if (changes.size && !done_before) {
+    if (const Result<void> locked = client.handles.check_locks(changes.handle); !locked) co_return locked.error();
     Result<bool> extended = co_await extend_locally(client, inode, op_of(id, changes));
     if (!extended) co_return extended.error();
     if (*extended) co_return AttributesView{.attributes = client.view.seen(inode.attributes)};
@@ -56,6 +59,7 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
     Result<void> synced = co_await inode.writer()->sync();
     // Data without space is given up, and the handles get that error. The truncation itself needs no space.
     if (synced.failed_with(ErrorCode::kNoSpace)) synced = co_await inode.writer()->sync();
+    if (synced && !done_before) synced = client.handles.check_locks(changes.handle);  // lost during the waits
     if (!synced) co_return synced.error();
   }
   const bool new_owner = changes.uid.value_or(inode.attributes.uid) != inode.attributes.uid ||
@@ -76,7 +80,8 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   // After a crash, writes come back with their own time. So a time that replaces theirs must be set again.
   const RequestId request = written && !changes.size && !done_before ? 0 : changes.request;
   const Attributes before = inode.attributes;
-  Result<MutationReply> reply = co_await change_inode(client, op_of(id, changes), id, request);
+  Result<MutationReply> reply = co_await change_inode(client, op_of(id, changes), id, request, only_in);
+  if (reply.failed_with(ErrorCode::kIo)) (void)client.handles.check_locks(changes.handle);  // this error reports them
   if (changes.size && client.escrow.reserved_to(inode.attributes) != 0u)
     client.escrow.forget_terms(id);     // truncating frees reservations
   FileWriter* writer = inode.writer();  // it may have been created meanwhile

@@ -36,14 +36,16 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
   const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
   if (!admitted) co_return admitted.error();
   Result<uint64_t> at = 0;
+  const StillWanted allowed = [&] { return client.handles.may_change(id, wanted, unseen); };
   if (client.gate.is_open() && !client.escrow.any_limits()) {
     const ChangeGate::Inside inside(client.gate);
-    at = co_await writer.write(offset, std::move(data), wanted, request);
+    at = co_await writer.write(offset, std::move(data), allowed, request);
   } else {
     auto end = [&](uint64_t size) { return offset.value_or(size) + data.size(); };
     auto write = [&](const StillWanted& paid) { return writer.write(offset, data, paid, request); };
-    at = co_await client.charges.change_content(inode, end, wanted, write);
+    at = co_await client.charges.change_content(inode, end, allowed, write);
   }
+  if (!unseen) at = unseen.error();
   bool heard = !wanted || wanted();
   if (!at && heard) client.handles.write_error_told(id, at.error());
   if (!at || inode.attributes.no_xattrs) co_return at;

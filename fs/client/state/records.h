@@ -110,6 +110,7 @@ struct KeptHandle {
     kLocksLost = 16,
     kMayBeInCall = 32,
     kAfterLoss = 64,
+    kNeedsLock = 128,
   };
   uint64_t handle = 0;
   uint64_t inode = 0;
