@@ -10,6 +10,7 @@ cairn_library(client
     inodes.cc
     kernel_reset.cc
     local_files.cc
+    lost_files.cc
     names.cc
     recall.cc
     session_loss.cc

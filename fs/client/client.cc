@@ -50,6 +50,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       names(inodes, options.cache_entries),
       view(inodes, names, leases, access_times, tasks),
       handles(memory),
+      lost_files(world.clock(), inodes),
       snapshot_reads(world.clock(), options, master, handles),
       files(world, master, leases, inodes, view, for_writers, for_readers, tasks),
       charges(world, master, leases, gate, escrow, inodes, names, view, files),
@@ -185,6 +186,7 @@ void Client::connect_parts() {
   leases.set_busy([this](const Inode& inode) { return idle_leases.is_busy(inode); });
   leases.set_inodes_in([this](InodeId directory) { return inodes_in(names, directory); });
   locks.set_want_lease([this](InodeId inode) { tasks.spawn(ops::take_lease_for_locks(*this, inode)); });
+  inodes.on_loss(std::bind_front(&LostFiles::add, &lost_files));
   locks.on_lost(std::bind_front(&Handles::locks_lost, &handles));
 }
 
@@ -290,7 +292,8 @@ Task<void> Client::tidy_up() {
     idle_leases.lower_quiet();
     co_await files.drop_idle();
     files.drop_removed_in_kernel();
-    inodes.clean();
+    inodes.clean([this](const Inode& inode) { lost_files.keep_creator(inode); });
+    lost_files.expire();
     memory.trim();
   }
 }

@@ -21,6 +21,7 @@
 #include "fs/client/inodes.h"
 #include "fs/client/kernel_reset.h"
 #include "fs/client/local_files.h"
+#include "fs/client/lost_files.h"
 #include "fs/client/master/grant_pool.h"
 #include "fs/client/master/journal.h"
 #include "fs/client/master/lease_keeper.h"
@@ -243,6 +244,7 @@ class Client final : public FileSystem {
   Names names;
   View view;
   Handles handles;
+  LostFiles lost_files;
   SnapshotReads snapshot_reads;
   LocalFiles files;
   Charges charges;

@@ -94,6 +94,7 @@ struct Remover {  // the process that removes a name, mostly for the trash: see 
   bool under_lock = false;
   bool writes_files = false;  // unlike `rm`, it has also created, renamed or synced a file
   SessionId session = {};     // in which its system call began; 0: unknown
+  uint32_t thread = 0;
 };
 
 // KernelCaches invalidates what the kernel has cached. A mount does this through FUSE notifications; commands need

@@ -166,6 +166,7 @@ struct Inode {
   // ---- losses (Inodes::lose_data())
   bool data_lost = false;   // and no fsync has reported it
   bool fails_sync = false;  // data or changes were lost, and neither an fsync nor `cairn sync` has reported it
+  uint32_t creator = 0;     // the thread that has created it on this mount (LostFiles); 0: unknown, or a directory
 
   // ---- open handles (LocalFiles)
   Counted counted = Counted::kNo;

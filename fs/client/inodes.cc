@@ -157,6 +157,7 @@ void Inodes::lose_data(Inode& inode) {
 }
 
 void Inodes::set_fails_sync(Inode& inode, bool fails) {
+  if (fails && !inode.fails_sync && on_loss_) on_loss_(inode);
   inode.fails_sync = fails;
   if (fails || inode.data_lost) {
     with_losses_.insert(inode.id());
@@ -196,7 +197,7 @@ void Inodes::keep(Inode& inode) {
   memory_->put(inode.record, kept);
 }
 
-void Inodes::clean() {
+void Inodes::clean(const std::function<void(const Inode&)>& deleting) {
   std::vector<InodeId> busy;  // perhaps only for a moment
   for (InodeId id : std::exchange(perhaps_unused_, {})) {
     auto found = all_.find(id);
@@ -204,6 +205,7 @@ void Inodes::clean() {
     const Inode& inode = *found->second;
     if (inode.unused()) {
       if (inode.synced) synced_.add(id);
+      if (deleting) deleting(inode);
       all_.erase(found);
     } else if (inode.lease.stage == HeldState::Stage::kNone && !inode.file && !inode.has_losses()) {
       busy.push_back(id);

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <set>
 #include <vector>
@@ -78,6 +79,7 @@ class Inodes {
   std::vector<Inode*> working();
 
   // ---- losses. They outlive a file's handles, because programs sync or rename files that others have closed.
+  void on_loss(std::function<void(const Inode&)> callback) { on_loss_ = std::move(callback); }
   void lose_data(Inode& inode);
   void set_fails_sync(Inode& inode, bool fails);
   // Returns whether data was lost. The caller reports that, or the data is no longer needed.
@@ -91,7 +93,8 @@ class Inodes {
 
   // ---- deleting unused inodes
   void let_go(const Inode& inode) { perhaps_unused_.push_back(inode.id()); }
-  void clean();  // call regularly
+  // Call regularly. `deleting` sees each record before it is deleted.
+  void clean(const std::function<void(const Inode&)>& deleting = {});
 
   size_t known() const { return known_; }
   size_t files() const { return files_; }
@@ -101,6 +104,7 @@ class Inodes {
   boost::unordered_flat_map<InodeId, std::unique_ptr<Inode>, std::hash<InodeId>> all_;
   size_t blind_changes_ = 0;
   std::set<InodeId> with_losses_;
+  std::function<void(const Inode&)> on_loss_;
   std::set<InodeId> working_;            // and possibly others, which working() removes
   std::vector<InodeId> perhaps_unused_;  // to be checked by clean(), including all new ones
   SyncedBefore synced_;                  // inodes whose records were deleted

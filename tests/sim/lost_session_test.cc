@@ -186,6 +186,55 @@ INSTANTIATE_TEST_SUITE_P(All, LostSession,
                          testing::Values(SessionEnd::kMachineSleeps, SessionEnd::kNextProcessIsLate,
                                          SessionEnd::kNextProcessGivesUp));
 
+// A thread acts like `mv`: it has closed its copy, and makes no call while the session ends.
+class LostCopy : public LostSession {
+ protected:
+  static constexpr uint32_t kMover = 7, kBystander = 8;
+
+  LostCopy() {
+    directory_ = make_directory(directory_);  // the mount changes a new directory locally
+    EXPECT_EQ(create("original", kBystander), 0);
+    EXPECT_EQ(create("lock", kMover), 0);
+    EXPECT_EQ(errno_of([this](FS& fs) { return fs.fsync_directory(directory_); }), 0);
+    EXPECT_EQ(create("copy", kMover), 0);
+    end_session();
+  }
+  int create(const char* name, uint32_t thread) {
+    const auto make = [&](FS& fs) { return fs.make_symlink(directory_, name, "target", {.pid = thread}); };
+    const Result<Entry> made = cluster_->run<Result<Entry>>(0, make).value();
+    return made ? 0 : made.error().as_errno();
+  }
+  int remove(const char* name, uint32_t thread) {
+    return errno_of([&](FS& fs) { return fs.unlink(directory_, name, {.thread = thread}); });
+  }
+};
+
+TEST_P(LostCopy, FailsTheNextCreationOfItsThread) {
+  EXPECT_EQ(create("other", kBystander), 0);
+  EXPECT_EQ(create("copy", kMover), EIO);
+  EXPECT_EQ(create("copy", kMover), 0);
+  EXPECT_EQ(remove("original", kMover), 0);
+}
+
+TEST_P(LostCopy, KeepsItsThreadFromRemovingTheFilesOfOthers) {
+  EXPECT_EQ(remove("original", kMover), EIO);
+  EXPECT_EQ(remove("lock", kMover), 0);
+  EXPECT_EQ(remove("original", kMover), EIO);
+  EXPECT_EQ(remove("original", kBystander), 0);
+}
+
+TEST_P(LostCopy, IsReportedAlthoughAnotherProgramHasSyncedTheMount) {
+  EXPECT_EQ(errno_of([](FS& fs) { return fs.sync_mount(kNever); }), EIO);
+  EXPECT_EQ(create("copy", kMover), EIO);
+}
+
+TEST_P(LostCopy, IsNotReportedToALaterThreadWithTheSameId) {
+  cluster_->simulator().run_for(11min);
+  EXPECT_EQ(remove("original", kMover), 0);
+}
+
+INSTANTIATE_TEST_SUITE_P(All, LostCopy, testing::Values(SessionEnd::kMachineSleeps));
+
 // A change waits for the masters, and its lock ends meanwhile.
 enum class WaitingChange { kWrite, kAppend, kPunch, kTruncate, kExtend, kClone };
 class LostLock : public testing::TestWithParam<WaitingChange> {
@@ -214,7 +263,9 @@ class LostLock : public testing::TestWithParam<WaitingChange> {
   static void expect_no_effect(Duration silence) {
     SimCluster cluster(5, {.mounts = 2});
     ASSERT_TRUE(cluster.start());
-    const auto run = [&cluster]<class Call>(size_t mount, Call call) { return *cluster.run<Result<void>>(mount, call); };
+    const auto run = [&cluster]<class Call>(size_t mount, Call call) {
+      return *cluster.run<Result<void>>(mount, call);
+    };
     const OpenFile file = **cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "f"); });
     const OpenFile source = **cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "source"); });
     ASSERT_TRUE(run(0, [&](FS& fs) { return fs.write(source.handle, kMiB, Buffer::copy_of("end")); }));

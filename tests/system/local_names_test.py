@@ -248,7 +248,30 @@ def the_original_of_a_lost_copy_stays(cluster):
     assert sorted(os.listdir(mnt)) == ["copy", "removed", "renamed"]
 
 
+def mv_keeps_its_source_if_copies_are_lost(cluster):
+    cluster.configure({"master": {"cluster": {"session_time": '"2 s"'}}})
+    cluster.up()
+    mnt = cluster.mount()
+    pid = int(cluster.mount_pids(mnt)["pid"])
+    source, names = f"{mnt}-source", [f"{i:0250}" for i in range(400)]  # a pipe cannot hold half of these names
+    os.mkdir(source)
+    for name in names:
+        with open(f"{source}/{name}", "w") as f:
+            f.write("data")
+    with subprocess.Popen(["mv", "-v", source, f"{mnt}/moved"], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as mv:
+        for _ in range(100):
+            mv.stdout.readline()
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            wait_for("the session to end", lambda: not any(s["mountpoint"] == mnt for s in cluster.status()["sessions"]))
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        mv.communicate(timeout=PATIENCE)
+    complete = source if mv.returncode else f"{mnt}/moved"
+    assert [os.path.getsize(f"{complete}/{name}") for name in names] == [4] * len(names)
+
+
 if __name__ == "__main__":
     main([other_mounts_see_it_at_once, a_killed_mount_loses_only_the_end, a_new_name_of_what_was_synced_is_on_disk,
           a_restart_of_the_master_loses_nothing, a_log_outlives_its_mount,
-          chattr_has_names_and_data_on_disk_at_once, the_original_of_a_lost_copy_stays])
+          chattr_has_names_and_data_on_disk_at_once, the_original_of_a_lost_copy_stays, mv_keeps_its_source_if_copies_are_lost])

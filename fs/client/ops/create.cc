@@ -28,20 +28,22 @@ Task<void> inherit_synced(Client& client, InodeId parent, Attributes made) {
   if (!set) log_warning("client.synced_not_inherited", "inode={} error={}", made.inode, quoted(set.error().message()));
 }
 
-Task<Result<Entry>> make(Client& client, CreateOp op, RequestId request) {
+Task<Result<Entry>> make(Client& client, CreateOp op, Caller caller) {
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly);
+  if (const Result<void> intact = client.lost_files.report(caller.pid); !intact) co_return intact.error();
   bool open = op.open;
   bool directory = op.type == FileType::kDirectory;
   InodeId parent = op.parent;
   std::string name = op.name;
   std::vector<NameChange> names;
   if (!op.unnamed) names.push_back({op.parent, op.name, true, {}});
-  Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request);
+  Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), caller.request);
   if (!reply) co_return reply.error();
   InodeId made = reply->attributes.inode;
   bool leased = open ? client.leases.granted_exclusive(made, reply->lease, !reply->locked_elsewhere)
                      : client.leases.granted(made, reply->lease);
   if (directory && leased) client.names.made_directory(reply->attributes);
+  if (!directory) client.inodes.get(made).creator = caller.pid;
   if (open) (void)client.files.writer(client.inodes.open_file(reply->attributes));
   if (!client.inodes.get(parent).attributes.no_xattrs) co_await inherit_synced(client, parent, reply->attributes);
   co_return client.view.entry(parent, name, reply->attributes);
@@ -51,13 +53,13 @@ Task<Result<Entry>> make(Client& client, CreateOp op, RequestId request) {
 Task<Result<Entry>> create(Client& client, InodeId parent, std::string name, uint32_t mode, Caller caller) {
   CreateOp op = new_inode(parent, std::move(name), mode, caller);
   op.open = true;
-  return make(client, std::move(op), caller.request);
+  return make(client, std::move(op), caller);
 }
 
 Task<Result<Entry>> create_unnamed(Client& client, InodeId parent, uint32_t mode, Caller caller) {
   CreateOp op = new_inode(parent, {}, mode, caller);
   op.open = op.unnamed = true;
-  return make(client, std::move(op), caller.request);
+  return make(client, std::move(op), caller);
 }
 
 Task<Result<Entry>> make_node(Client& client, InodeId parent, std::string name, FileType type, uint32_t mode,
@@ -65,7 +67,7 @@ Task<Result<Entry>> make_node(Client& client, InodeId parent, std::string name, 
   CreateOp op = new_inode(parent, std::move(name), mode, caller);
   op.type = type;
   op.rdev = rdev;
-  return make(client, std::move(op), caller.request);
+  return make(client, std::move(op), caller);
 }
 
 Task<Result<Entry>> make_symlink(Client& client, InodeId parent, std::string name, std::string target, Caller caller) {
@@ -73,7 +75,7 @@ Task<Result<Entry>> make_symlink(Client& client, InodeId parent, std::string nam
   CreateOp op = new_inode(parent, std::move(name), 0777, caller);
   op.type = FileType::kSymlink;
   op.symlink_target = target;
-  Result<Entry> made = co_await make(client, std::move(op), caller.request);
+  Result<Entry> made = co_await make(client, std::move(op), caller);
   Inode* inode = made ? client.inodes.find(made->attributes.inode) : nullptr;
   if (inode && client.leases.usable(*inode)) inode->heard_target(std::move(target));
   co_return made;

@@ -143,8 +143,7 @@ Task<Result<void>> check_earlier_changes(Client& client, SessionId session) {
   const TimePoint deadline = client.master.request_deadline();
   Result<void> waited = co_await client.master.wait_valid(deadline);
   if (waited) waited = co_await client.journal.wait_told({}, deadline);
-  if (session != client.master.session() && !client.inodes.with_losses().empty())
-    co_return session_ended(ErrorCode::kIo);
+  if (follows_loss(client, {.session = session})) co_return session_ended(ErrorCode::kIo);
   co_return waited;
 }
 

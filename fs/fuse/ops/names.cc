@@ -93,6 +93,7 @@ Task<bool> renames_outdated(Mount& mount, int thread, KernelInode::Place source,
 Remover remover(Mount& mount, const Caller& caller, InodeId directory) {
   Remover by = mount.file_system.has_trash() ? mount.removers.removes(caller, directory) : Remover();
   by.session = mount.removers.first_session(caller.pid, mount.file_system.session());
+  by.thread = caller.pid;
   return by;
 }
 

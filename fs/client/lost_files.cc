@@ -1,0 +1,46 @@
+#include "fs/client/lost_files.h"
+
+#include "fs/client/write/file_writer.h"
+
+namespace cairn {
+
+void LostFiles::add(const Inode& file) {
+  const bool handle_reports = file.writer() && file.writer()->open();
+  if (file.creator == 0 || handle_reports || file.attributes.nlink == 0) return;
+  Losses& losses = by_thread_[file.creator];
+  losses.files.insert(file.id());
+  losses.until = clock_.now() + kKeptFor;
+}
+
+Result<void> LostFiles::check(uint32_t thread) {
+  const auto found = by_thread_.find(thread);
+  if (found == by_thread_.end()) return {};
+  for (std::set<InodeId>& files = found->second.files; !files.empty(); files.erase(files.begin())) {
+    const Inode* file = inodes_.find(*files.begin());
+    if (file && file->has_losses()) return Error(ErrorCode::kIo, "files that this program has created were lost");
+  }
+  return {};
+}
+
+Result<void> LostFiles::report(uint32_t thread) {
+  Result<void> intact = check(thread);
+  by_thread_.erase(thread);
+  return intact;
+}
+
+bool LostFiles::has_created(uint32_t thread, InodeId file) const {
+  const Inode* record = inodes_.find(file);
+  const auto found = by_thread_.find(thread);
+  return (record && record->creator == thread) || (found != by_thread_.end() && found->second.others.contains(file));
+}
+
+void LostFiles::keep_creator(const Inode& file) {
+  if (const auto found = by_thread_.find(file.creator); found != by_thread_.end())
+    found->second.others.insert(file.id());
+}
+
+void LostFiles::expire() {
+  std::erase_if(by_thread_, [this](const auto& thread) { return thread.second.until <= clock_.now(); });
+}
+
+}  // namespace cairn
