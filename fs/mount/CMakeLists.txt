@@ -7,6 +7,7 @@ cairn_library(mount
     hang_watch.cc
     inherited_files.cc
     kernel_connection.cc
+    mount_outcome.cc
     mount_process.cc
     mount_registry.cc
     process_id.cc

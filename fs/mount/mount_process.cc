@@ -402,6 +402,8 @@ Task<int> MountProcess::finish() {
       log_unsynced();
     }
   }
+  const char* connection_error = clean ? "" : "the connection to the kernel has failed";
+  outcome_.set(complete ? connection_error : reason_of(complete.error()));
   co_await control_.stop();
   co_await tasks_.stop();
   co_await monitoring_.stop();

@@ -14,6 +14,7 @@
 #include "common/tls/credentials.h"
 #include "fs/client/file_system.h"
 #include "fs/mount/guardian_link.h"
+#include "fs/mount/mount_outcome.h"
 #include "fs/mount/run_files.h"
 #include "fs/mount/run_mount.h"
 #include "fs/mount/session.h"
@@ -75,6 +76,7 @@ class MountProcess {
   std::shared_ptr<const Credentials> credentials_;  // shared with the transport
   GuardianLink& guardian_;
   Readiness& readiness_;
+  const MountOutcome outcome_ = MountOutcome::create();
   MountRecord record_;
   bool recorded_ = false;
   bool record_outdated_ = false;        // writing it has failed

@@ -54,6 +54,7 @@ OFF_THE_LOOP = {
     "fs/fuse/kernel_mount.cc": "the kernel's list of mounts; what may wait runs on a pool",
     "fs/mount/cache_folder.cc": "before there is a mount, and on the threads of the disk cache",
     "fs/mount/process_id.cc": "of this process and its parent; else for commands",
+    "fs/mount/mount_outcome.cc": "only a command uses paths",
     "fs/mount/mount_registry.cc": "for commands, and on the thread of RunFiles",
     "fs/mount/run_mount.cc": "before there is a mount, or when its loop has ended",
     "fs/mount/user_mount.cc": "before there is a mount",

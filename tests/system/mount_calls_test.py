@@ -9,6 +9,7 @@ import signal
 import socket
 import struct
 import subprocess
+import sys
 import threading
 import time
 
@@ -158,6 +159,34 @@ def descriptors_outlive_the_mount(cluster):
     with open(f"{again}/file", "rb") as f:
         assert f.read() in (b"x" * PAGE, b"")
     cluster.umount(again)
+
+
+def umount_reports_losses_without_a_log_file(cluster):
+    """The systemd unit and containers run the mount in the foreground."""
+    cluster.configure({"master": {"cluster": {"session_time": '"2 s"'}}})
+    cluster.up()
+    mnt, servers = f"{cluster.folder}/mnt", [name for name in cluster.programs() if name != "master"]
+    cluster.mounts.append(mnt)
+    script = "import os, sys; os.write(os.open(sys.argv[1], os.O_WRONLY), b'data'); print(flush=True); sys.stdin.read()"
+    mount = subprocess.Popen([CAIRN, "mount", "--foreground", "--mkdir", cluster.masters(), mnt], stderr=subprocess.DEVNULL)
+    wait_for("the mount", lambda: run([CAIRN, "sync", mnt], check=False).returncode == 0)
+    os.mknod(f"{mnt}/file")
+    run([CAIRN, "sync", mnt])
+    for name in servers:
+        cluster.signal(name, signal.SIGSTOP)
+    writer = subprocess.Popen([sys.executable, "-c", script, f"{mnt}/file"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    writer.stdout.readline()
+    pid = int(cluster.mount_pids(mnt)["pid"])
+    cluster.stopped.add(pid)
+    os.kill(pid, signal.SIGSTOP)
+    for name in servers:
+        cluster.signal(name, signal.SIGCONT)
+    wait_for("the session to end", lambda: not cluster.status()["sessions"])
+    os.kill(pid, signal.SIGCONT)
+    writer.communicate()
+    done = run([CAIRN, "umount", mnt], check=False)
+    assert done.returncode == 1 and "could not be written" in done.stdout, done
+    mount.wait(PATIENCE)
 
 
 def umount_names_the_copies_of_a_mount(cluster):
@@ -395,7 +424,8 @@ def a_read_has_all_appends_while_more_follow(cluster):
                 assert os.pread(reader.fileno(), 66, end - 66) == b"y" * 66, end
 
 
-main([attributes_have_limits, two_mounts_are_two_filesystems, what_is_removed_elsewhere, file_handles_work_on_every_mount,
+main([umount_reports_losses_without_a_log_file,
+      attributes_have_limits, two_mounts_are_two_filesystems, what_is_removed_elsewhere, file_handles_work_on_every_mount,
       descriptors_outlive_the_mount, synchronous_writes_outlive_the_mount, signals_all_the_time, jobs_are_stopped_and_go_on,
       umount_names_the_copies_of_a_mount, commands_name_a_stopped_mount, a_signal_ends_the_wait_for_the_masters,
       linux_6_1_has_unnamed_files_but_no_idmapped_mounts, the_source_of_a_mount_separates_its_masters,

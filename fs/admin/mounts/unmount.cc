@@ -15,6 +15,7 @@
 #include "fs/admin/mounts/mount_copies.h"
 #include "fs/admin/mounts/mount_tools.h"
 #include "fs/admin/run_on_loop.h"
+#include "fs/mount/mount_outcome.h"
 
 namespace cairn {
 
@@ -67,7 +68,8 @@ Result<Unmounted> leave_to_copies(const MountRecord& record, const std::vector<s
 }
 
 // The kernel has unmounted it. Waits while the process writes back data.
-Result<Unmounted> wait_until_ended(Disk& disk, const MountRecord& record, const ReportStep& report) {
+Result<Unmounted> wait_until_ended(Disk& disk, const MountRecord& record, const std::optional<MountOutcome>& outcome,
+                                   const ReportStep& report) {
   constexpr int kLookEveryMs = 50, kReportEveryMs = 5000;
   const std::string what = "umount " + record.mountpoint;
   for (int waited_ms = kLookEveryMs; is_alive(record.process); waited_ms += kLookEveryMs) {
@@ -81,8 +83,10 @@ Result<Unmounted> wait_until_ended(Disk& disk, const MountRecord& record, const 
     if (!copies.empty() && now && now->process == record.process && !now->left) return leave_to_copies(record, copies);
     report(fmt::format("unmounted, waiting for the mount's process to finish; {} s", waited_ms / 1000));
   }
-  Result<std::string> left = unwritten_at_end(disk, record);
-  if (left && !left->empty()) return Error(ErrorCode::kIo, what + ": some data could not be written: " + *left);
+  const std::optional<std::string> left = outcome ? outcome->get() : unwritten_at_end(disk, record).value_or("");
+  if (!left)
+    return Error(ErrorCode::kIo, what + ": unmounted, but its data may not be durable: the mount's process has died");
+  if (!left->empty()) return Error(ErrorCode::kIo, what + ": some data could not be written: " + *left);
   return Unmounted{.mountpoint = record.mountpoint};
 }
 
@@ -128,6 +132,7 @@ Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportSt
   if (mounted && !record) {
     if (Result<void> synced = sync_device(*disk, place->device_minor); !synced) return synced.error();
   }
+  const std::optional<MountOutcome> outcome = record ? MountOutcome::of_process(record->process.pid) : std::nullopt;
   if (mounted && ::umount2(target.c_str(), 0) != 0) {
     Error error = errno_error("umount " + target);
     if (error.code == ErrorCode::kBusy)
@@ -137,7 +142,7 @@ Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportSt
     if (!unmounted) return failure_of("umount " + target, unmounted.error());
   }
   if (!record) return Unmounted{.mountpoint = target};
-  return wait_until_ended(*disk, *record, report);
+  return wait_until_ended(*disk, *record, outcome, report);
 }
 
 }  // namespace cairn
