@@ -177,6 +177,7 @@ class Client final : public FileSystem {
   Task<Result<void>> sync_all(TimePoint deadline) override { return ops::sync_all(*this, deadline); }
   std::optional<Error> take_loss() override { return std::exchange(loss_, std::nullopt); }
   Task<Result<void>> report_losses() override { return ops::report_losses(*this); }
+  Task<void> write_mappings() override { return ops::write_mappings(*this); }
   Task<Result<void>> sync_mount(TimePoint deadline) override { return ops::sync_mount(*this, deadline); }
   Task<Result<void>> sync_tree(InodeId directory) override { return ops::sync_tree(*this, directory); }
   Task<Result<void>> drain(TimePoint deadline) override { return ops::drain(*this, deadline); }

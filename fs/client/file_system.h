@@ -354,7 +354,9 @@ class FileSystem {
   virtual std::optional<Error> take_loss() { return std::nullopt; }
   // Fails once if data or changes were lost, and no fsync has reported that. Also works after close().
   virtual Task<Result<void>> report_losses() { co_return Result<void>(); }
-  // For `cairn sync`: sync_all() with the dirty pages of mappings, and then report_losses().
+  // Makes the kernel write back the dirty pages of mappings.
+  virtual Task<void> write_mappings() { co_return; }
+  // For `cairn sync`: write_mappings(), sync_all(), and then report_losses().
   virtual Task<Result<void>> sync_mount(TimePoint deadline) { return sync_all(deadline); }
   // The same as sync_mount(), but may skip files outside the directory.
   virtual Task<Result<void>> sync_tree(InodeId /*directory*/) { return sync_all(kNever); }

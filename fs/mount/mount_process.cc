@@ -366,6 +366,8 @@ Task<void> MountProcess::detach() {
     Result<void> changed = co_await changed_.wait_until(world_.clock(), end);
     if (!changed) break;
   }
+  // The abort would drop all stores into mappings that the kernel has not written back yet.
+  if (!over_) co_await file_system_->write_mappings();
   if (!over_) log_info("mount.still_used", "mountpoint={} action=abort", quoted(options_.mountpoint));
   end_ = SessionEnd::kUnmounted;
 }

@@ -4,6 +4,7 @@ signals."""
 import ctypes
 import errno
 import fcntl
+import mmap
 import os
 import signal
 import socket
@@ -206,6 +207,21 @@ def umount_names_the_copies_of_a_mount(cluster):
         run([CAIRN, "local", "down", "--dir", cluster.dir])
         assert not os.path.ismount(bound)
     wait_ended("the mount's process", process)
+
+
+def the_term_signal_keeps_stores_into_mappings(cluster):
+    cluster.up()
+    mnt = cluster.mount()
+    watchdog = int(cluster.mount_pids(mnt)["guardian_pid"])
+    fd = os.open(f"{mnt}/file", os.O_CREAT | os.O_RDWR)
+    os.write(fd, b"old")
+    with mmap.mmap(fd, 3) as mapping:
+        os.close(fd)
+        mapping[:] = b"new"
+        os.kill(watchdog, signal.SIGTERM)
+        wait_ended("the mount", watchdog)
+    with open(f"{cluster.mount('other')}/file") as f:
+        assert f.read() == "new"
 
 
 def commands_name_a_stopped_mount(cluster):
@@ -430,4 +446,5 @@ main([umount_reports_losses_without_a_log_file,
       umount_names_the_copies_of_a_mount, commands_name_a_stopped_mount, a_signal_ends_the_wait_for_the_masters,
       linux_6_1_has_unnamed_files_but_no_idmapped_mounts, the_source_of_a_mount_separates_its_masters,
       a_read_has_all_appends_while_more_follow,
+      the_term_signal_keeps_stores_into_mappings,
       mount_anyway_hides_the_mountpoint_until_a_master_answers])

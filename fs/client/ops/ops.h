@@ -91,6 +91,7 @@ Task<Result<void>> flush(Client& client, HandleId handle);
 Task<Result<void>> fsync(Client& client, HandleId handle, bool data_only, RequestId request = 0);
 Task<Result<void>> fsync_directory(Client& client, InodeId directory, RequestId request = 0);
 Task<Result<void>> sync_all(Client& client, TimePoint deadline);
+Task<void> write_mappings(Client& client);
 Task<Result<void>> sync_mount(Client& client, TimePoint deadline);
 Task<Result<void>> report_losses(Client& client);
 Task<Result<void>> sync_tree(Client& client, InodeId directory);

@@ -67,7 +67,7 @@ Task<Result<void>> sync_files(Client& client, std::vector<InodeId> trees, TimePo
 }
 
 // The kernel writes the dirty pages of mappings when it drops them.
-Task<void> write_mappings(Client& client, std::vector<InodeId> trees) {
+Task<void> write_mappings_in(Client& client, std::vector<InodeId> trees) {
   if (!client.view.kernel()) co_return;
   co_await client.takeover.wait_for_kernel();
   for (const InodeId id : client.handles.mappable()) {
@@ -97,7 +97,7 @@ Task<Result<void>> report_losses_in(Client& client, std::vector<InodeId> trees) 
 }
 
 Task<Result<void>> sync_completely(Client& client, std::vector<InodeId> trees, TimePoint deadline) {
-  co_await write_mappings(client, trees);
+  co_await write_mappings_in(client, trees);
   Result<void> done = co_await sync_files(client, trees, deadline);
   if (done) done = co_await report_losses_in(client, std::move(trees));
   co_return done;
@@ -152,6 +152,10 @@ Task<Result<void>> sync_all(Client& client, TimePoint deadline) {
   Result<void> result = co_await sync_files(client, {}, deadline);
   if (result) co_await client.access_times.tell(std::min(deadline, client.world.clock().now() + kAccessTimePeriod));
   co_return result;
+}
+
+Task<void> write_mappings(Client& client) {
+  return write_mappings_in(client, {});
 }
 
 Task<Result<void>> sync_mount(Client& client, TimePoint deadline) {
