@@ -381,7 +381,7 @@ class Guardian {
   const sigset_t signals = watched_signals();
   ::sigprocmask(SIG_UNBLOCK, &signals, nullptr);
   // Leaves the terminal's process group: the watchdog passes the terminal's signals on, once.
-  ::setpgid(0, 0);
+  if (!mount.leaves_session) ::setpgid(0, 0);
   // The process must not continue without its watchdog. A keeper gives the mount to the next one, so it must not be
   // unmounted then.
   ::prctl(PR_SET_PDEATHSIG, mount.keeper ? SIGKILL : SIGTERM);
@@ -426,6 +426,7 @@ int run_guarded(const GuardedMount& mount, const std::function<int(GuardianLink&
     ::close(ends[0]);
     run_child(mount, ends[1], *loop, guardian, child);
   }
+  if (mount.leaves_session) ::setsid();
   ::close(ends[1]);
   log_on_thread();
   int status = Guardian(mount, pid, ends[0], *loop).watch();

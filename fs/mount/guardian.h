@@ -38,6 +38,9 @@ struct GuardedMount {
   std::vector<std::string> standby_arguments = {};  // see MountKeeper::set_standby()
   bool is_standby = false;
   Duration stay{};  // as in MountOptions
+  // The watchdog leaves the caller's session. The child must do so itself, but only after it has mounted: on an
+  // automount point, the kernel blocks all processes outside the automounter's process group until mount(8) returns.
+  bool leaves_session = false;
 };
 
 // Forks, and runs `child` in the new process, which exits with the result. Returns the exit status for the watchdog:

@@ -76,7 +76,11 @@ void Readiness::tell(const std::string& text) {
 }
 
 void Readiness::ready() {
-  if (!pipe_) notify_ready();  // a foreground mount may be a systemd service
+  if (pipe_) {
+    ::setsid();  // see GuardedMount::leaves_session
+  } else {
+    notify_ready();  // a foreground mount may be a systemd service
+  }
   tell("ready\n");
 }
 

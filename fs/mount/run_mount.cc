@@ -241,7 +241,6 @@ int wait_until_ready(int fd) {
 
 // Closes all descriptors except `ready`, and redirects the standard ones.
 void leave_terminal(const std::string& log_file, int ready) {
-  ::setsid();
   // The caller may have files open. A lock on one, for example, would be held as long as the mount exists.
   for (const int fd : further_descriptors()) {
     if (fd != ready) ::close(fd);
@@ -283,7 +282,9 @@ int run_in_background(MountOptions options) {
   ::close(ends[0]);
   leave_terminal(options.log_file, ends[1]);
   start_logging("cairn-mount", options.log_level, options.log_file);
-  int status = run_guarded(guarded(options, nullptr), [&options, &ends](GuardianLink& guardian) {
+  GuardedMount mount = guarded(options, nullptr);
+  mount.leaves_session = true;
+  int status = run_guarded(mount, [&options, &ends](GuardianLink& guardian) {
     Readiness readiness(ends[1]);
     return serve(std::move(options), guardian, readiness);
   });

@@ -224,6 +224,24 @@ def the_term_signal_keeps_stores_into_mappings(cluster):
         assert f.read() == "new"
 
 
+def a_mount_leaves_its_callers_process_group_when_it_is_ready(cluster):
+    """Only the automounter's process group may use an automount point while it is being mounted."""
+    cluster.up()
+    mnt, silent_path = f"{cluster.folder}/mnt", f"{cluster.folder}/silent"
+    cluster.mounts.append(mnt)
+    masters = f"unix:{silent_path},{cluster.masters()}"
+    cluster.kill("master")
+    with socket.create_server(silent_path, family=socket.AF_UNIX) as silent:
+        silent.settimeout(PATIENCE)
+        command = subprocess.Popen([CAIRN, "mount", "--mkdir", "-o", f"mount_timeout={PATIENCE:.0f}", masters, mnt])
+        with silent.accept()[0] as connection:
+            group = os.getpgid(connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED))
+    cluster.start("master")
+    assert command.wait(PATIENCE) == 0 and group == os.getpgrp()
+    for process in ("pid", "guardian_pid"):
+        assert os.getsid(int(cluster.mount_pids(mnt)[process])) != os.getsid(0)
+
+
 def commands_name_a_stopped_mount(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -447,4 +465,5 @@ main([umount_reports_losses_without_a_log_file,
       linux_6_1_has_unnamed_files_but_no_idmapped_mounts, the_source_of_a_mount_separates_its_masters,
       a_read_has_all_appends_while_more_follow,
       the_term_signal_keeps_stores_into_mappings,
+      a_mount_leaves_its_callers_process_group_when_it_is_ready,
       mount_anyway_hides_the_mountpoint_until_a_master_answers])
