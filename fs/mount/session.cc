@@ -13,9 +13,10 @@ namespace cairn {
 
 namespace {
 
-std::string source_of(const ClientOptions& client) {
+std::string source_of(const MountOptions& options) {
+  if (options.source.starts_with("cairn#")) return options.source;  // `mount -a` compares it with the text in fstab
   std::string masters;
-  for (const Address& master : client.masters)
+  for (const Address& master : options.client.masters)
     masters += (masters.empty() ? "" : ",") + short_address(to_string(master));
   return "cairn#" + masters;
 }
@@ -42,7 +43,7 @@ std::string path_from_root(std::string_view subdir) {
 
 std::vector<std::string> libfuse_arguments(const MountOptions& options) {
   std::string list = "subtype=cairn,default_permissions,max_read=" + std::to_string(kFuseMaxIoBytes) +
-                     ",fsname=" + escaped(source_of(options.client));
+                     ",fsname=" + escaped(source_of(options));
   if (options.allow_other.value_or(::geteuid() == 0)) list += ",allow_other";
   if (options.client.read_only) list += ",ro";
   if (options.no_suid) list += ",nosuid";

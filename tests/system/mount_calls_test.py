@@ -15,6 +15,7 @@ import threading
 import time
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
+from support.hosts import reserved_port
 from support.raw_calls import PAGE, in_c
 from support.system_calls import LIBC, checked, idmapped, user_namespace
 from support.tree_tools import repeating
@@ -436,6 +437,11 @@ def the_source_of_a_mount_separates_its_masters(cluster):
     cluster.mounts.append(mount)
     run([CAIRN, "mount", "--mkdir", masters, mount])
     assert run(["findmnt", "-n", "-o", "SOURCE", mount]).stdout.strip() == f"cairn#{masters}"
+    cluster.umount(mount)
+    as_in_fstab = f"cairn#{cluster.masters()},tcp:127.0.0.1:{reserved_port()}"
+    cluster.mounts.append(mount)
+    run([CAIRN, "mount", as_in_fstab, mount])
+    assert run(["findmnt", "-n", "-o", "SOURCE", mount]).stdout.strip() == as_in_fstab
 
 
 def a_read_has_all_appends_while_more_follow(cluster):
