@@ -17,9 +17,13 @@ install(CODE "
 install(
   FILES deploy/systemd/cairn-master.service deploy/systemd/cairn-chunkserver.service
         deploy/systemd/cairn-chunkserver@.service deploy/systemd/cairn-mount@.service deploy/systemd/cairn-mirror@.service
-        deploy/systemd/cairn-dashboard.service
+        deploy/systemd/cairn-dashboard.service deploy/systemd/cairn-sync.service
         deploy/systemd/cairn-disk-health.service deploy/systemd/cairn-disk-health.timer deploy/systemd/cairn-servers.target
   DESTINATION lib/systemd/system)
+install(CODE "
+  set(wants \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/systemd/system/remote-fs.target.wants\")
+  file(MAKE_DIRECTORY \"\${wants}\")
+  file(CREATE_LINK ../cairn-sync.service \"\${wants}/cairn-sync.service\" SYMBOLIC)")
 install(PROGRAMS deploy/systemd/cairn-disk-health DESTINATION "${CMAKE_INSTALL_SBINDIR}")
 install(FILES deploy/systemd/cairn.sysusers DESTINATION lib/sysusers.d RENAME cairn.conf)
 install(FILES deploy/systemd/cairn.tmpfiles DESTINATION lib/tmpfiles.d RENAME cairn.conf)

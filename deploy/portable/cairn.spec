@@ -72,6 +72,8 @@ set -- configure
 /usr/lib/systemd/system/cairn-mirror@.service
 /usr/lib/systemd/system/cairn-mount@.service
 /usr/lib/systemd/system/cairn-servers.target
+/usr/lib/systemd/system/cairn-sync.service
+/usr/lib/systemd/system/remote-fs.target.wants/cairn-sync.service
 /usr/lib/sysusers.d/cairn.conf
 /usr/lib/tmpfiles.d/cairn.conf
 /usr/share/bash-completion/completions/cairn

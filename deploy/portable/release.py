@@ -49,7 +49,7 @@ def pack_archive(tree: Path, version: str, archive: Path) -> None:
     (top / "lib/cairn").mkdir()
     for script in [DEBIAN / "cairn.postinst", *DEBIAN.glob("*.prerm")]:
         shutil.copyfile(script, top / "lib/cairn" / script.name)
-    for unit in (top / "lib/systemd/system").iterdir():
+    for unit in (top / "lib/systemd/system").glob("cairn-*"):
         unit.write_text(unit.read_text().replace("file:/usr/share/", "file:/usr/local/share/"))
     subprocess.run(["tar", "--create", "--gzip", "--sort=name", "--owner=root:0", "--group=root:0", "--file", archive, top.name], cwd=top.parent, check=True)
 

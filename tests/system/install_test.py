@@ -64,9 +64,11 @@ def systemd_takes_the_units(cluster):
         return
     prefix = installed(cluster)
     units = os.path.join(prefix, "lib/systemd/system")
-    names = sorted(os.listdir(units))
+    names = sorted(set(os.listdir(units)) - {"remote-fs.target.wants"})
     assert names == ["cairn-chunkserver.service", "cairn-chunkserver@.service", "cairn-dashboard.service", "cairn-disk-health.service",
-                     "cairn-disk-health.timer", "cairn-master.service", "cairn-mirror@.service", "cairn-mount@.service", "cairn-servers.target"], names
+                     "cairn-disk-health.timer", "cairn-master.service", "cairn-mirror@.service", "cairn-mount@.service", "cairn-servers.target",
+                     "cairn-sync.service"], names
+    assert os.path.exists(f"{units}/remote-fs.target.wants/cairn-sync.service")
     for name in names:
         # The programs are not in the system's directories here, but systemd-analyze checks that they exist.
         path = os.path.join(units, name)
@@ -111,6 +113,7 @@ def the_mount_unit_lets_the_boot_continue_and_stops_before_all_servers(cluster):
     assert "cairn-servers.target" in values("mount@", "After")
     for server in ("master", "chunkserver", "chunkserver@"):
         assert "cairn-servers.target" in values(server, "Wants") and "cairn-servers.target" in values(server, "Before"), server
+        assert "cairn-sync.service" in values(server, "Before"), server
         assert values(server, "JobRunningTimeoutSec") != [""], "a hanging disk would block mounts and logins"
         assert values(server, "StateDirectory") == [""], "a late disk would keep the server from ever starting"
 

@@ -148,6 +148,19 @@ def a_line_in_fstab_mounts(c):
     desk.run(f"mkdir /mnt/fstab; echo '{line}' >>/etc/fstab; mount -a; mount -a; test -e /mnt/fstab/sbin/sshd")
 
 
+def a_shutdown_waits_for_the_data_of_a_mount_from_fstab(c):
+    """A service saves its state when it stops. The link is slow, and goes down as with a network manager."""
+    desk = c.hosts["desk"]
+    desk.run("""systemctl daemon-reload; systemctl start /mnt/fstab
+      systemd-run -r -p Wants=network.target -p Before=network.target -p ExecStop='ip link set eth0 down' true
+      systemd-run -r -p RequiresMountsFor=/mnt/fstab -p ExecStop='cp -r /usr/share/doc/cairn /mnt/fstab/saved' true
+      tc qdisc add dev eth0 root tbf rate 5mbit burst 32k latency 200ms""")
+    desk.stop()
+    desk.start()
+    desk.wait_booted()
+    desk.run("diff -rq /usr/share/doc/cairn /mnt/fstab/saved")
+
+
 def packages_stop_what_they_remove(c):
     """An upgrade does not restart a server. A removal stops it, and unmounts only after all data was written."""
     s3, desk = c.hosts["s3"], c.hosts["desk"]
@@ -203,7 +216,8 @@ STEPS = [the_manual_makes_a_cluster, every_master_is_healthy_and_one_leads, a_se
          chunkservers_may_read_what_disks_report_about_themselves,
          a_mount_comes_back_when_its_processes_are_killed, services_wait_for_a_mount_that_waits_for_its_masters,
          a_mirror_runs_as_a_service_through_ssh, packages_remount_only_on_request,
-         needrestart_leaves_the_services_alone, a_line_in_fstab_mounts, packages_stop_what_they_remove]
+         needrestart_leaves_the_services_alone, a_line_in_fstab_mounts, packages_stop_what_they_remove,
+         a_shutdown_waits_for_the_data_of_a_mount_from_fstab]
 LONG_STEPS = [everything_comes_back_after_a_power_failure, machines_are_switched_off_in_order,
               an_export_replaces_masters_that_are_lost]
 
