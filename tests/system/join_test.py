@@ -135,7 +135,7 @@ def without_a_disk_the_directory_is_named(c):
 
 def one_machine_with_a_host_name_is_a_cluster(c):
     s2 = c.hosts["s2"]
-    s2.run("systemctl disable --now cairn-chunkserver; rm /etc/cairn/*.toml /etc/cairn/tls/*")
+    s2.run("systemctl disable --now cairn-chunkserver; rm -r /etc/cairn/*")
     s2.write("/etc/cairn/master.toml", "[cluster]\ndefault_goal = 1\n")
     output = s2.run("""
       echo 127.0.1.1 alone >>/etc/hosts; mkdir /disk3

@@ -237,6 +237,12 @@ std::string mount_unit(const std::string& mountpoint) {
   return "cairn-mount@" + name;
 }
 
+// As the package does. Without the directory's group, the servers could not read their keys.
+Result<void> restore_tls_folder() {
+  if (::access(std::string(kSystemTlsFolder).c_str(), F_OK) == 0 || ::getgrnam("cairn") == nullptr) return {};
+  return run_program({"install", "-d", "-m", "2755", "-g", "cairn", std::string(kSystemTlsFolder)});
+}
+
 // One run of `cairn join`. Each role checks everything that it can before it changes anything.
 class Join {
  public:
@@ -482,6 +488,7 @@ Result<void> join_cluster(const JoinToken& token, const JoinOptions& options, co
   const Result<CertificateChoice> choice = choose_certificate(token, kConfigFolder, options.force, wall_time_now());
   if (!choice) return choice.error();
   if (!choice->note.empty()) report.step("note: " + choice->note);
+  if (const Result<void> restored = restore_tls_folder(); !restored) return restored;
   Join join(token, std::move(*masters), choice->install, options, report);
   const Result<std::string> outcome = token.role == PeerRole::kMaster        ? join.as_master()
                                       : token.role == PeerRole::kChunkserver ? join.as_chunkserver()
