@@ -74,6 +74,7 @@ def a_mountpoint_may_have_any_name(c):
       systemctl disable --now "cairn-mount@$(systemd-escape --path "$path")"
       test ! -e "$path/sbin"
     """)
+    assert "use its target" in desk.attempt("ln -s /srv /link; cairn join --mount /link/ /root/token")[1]
 
 
 def wrong_words_are_refused(c):

@@ -441,6 +441,10 @@ Result<std::string> Join::as_master() {
 }
 
 Result<std::string> Join::as_client() {
+  std::error_code not_a_link;
+  const stdfs::path target = stdfs::read_symlink(without_trailing_slashes(options_.mountpoint), not_a_link);
+  if (!not_a_link)
+    return Error(ErrorCode::kInvalid, options_.mountpoint + " is a symbolic link: use its target, " + target.string());
   const std::string path = std::string(kConfigFolder) + "/mount.conf";
   const Result<std::string> before = read_if_exists(path);
   if (!before) return before.error();
