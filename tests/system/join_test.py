@@ -142,6 +142,7 @@ def one_machine_with_a_host_name_is_a_cluster(c):
       echo 127.0.1.1 alone >>/etc/hosts; mkdir /disk3
       cairn cluster init ca --master alone:9400
       cairn cluster token ca --role master | cairn join
+      sed -i 's/$/\\r/' ca/ca.crt /etc/cairn/tls/ca.crt  # as saved on Windows
       cairn cluster token ca --role chunkserver | cairn join --disk /disk3
       cairn cluster token ca --role client | cairn join --mount /mnt/cairn
       seq 100000 >/mnt/cairn/file; cairn sync""")

@@ -72,7 +72,9 @@ Result<std::string> read_if_exists(const std::string& path) {
   if (!in && errno != ENOENT) return errno_error(path);
   std::ostringstream text;
   text << in.rdbuf();
-  return text.str();
+  std::string lines = text.str();
+  std::erase(lines, '\r');  // from editors on Windows
+  return lines;
 }
 
 std::vector<std::string> addresses_in(std::string list) {

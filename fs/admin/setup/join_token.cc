@@ -27,6 +27,7 @@ std::string body_of(std::string_view pem) {
       out += line;
     }
   }
+  std::erase(out, '\r');
   return out;
 }
 
