@@ -134,6 +134,9 @@ def a_cluster_is_created_and_grows():
         control.run("cairn cluster init other")
         assert "another cluster" in control.play("--limit node4 -e cairn_authority=~/other", check=False)
         assert "--force" in control.play("--limit node4 -e cairn_domain=rack-3", check=False), "a change is not ignored"
+        (control.home / "cairn-authority/ansible/chunkserver-node4.token").unlink()
+        hosts["node4"].run("sed -i /^advertise/s/10.0.0.4/10.0.0.3/ /etc/cairn/chunkserver.toml")
+        assert "is a clone" in control.play("--limit node4", check=False)
         for name in FIRST:
             hosts[name].run("systemctl disable --now cairn-master")
         hosts["node1"].run("rm -r /etc/cairn/tls/* /etc/cairn/master.toml /var/lib/cairn/master")

@@ -1,8 +1,21 @@
 # Runs `cairn join` for `role`, once for each list of options in `joins`. The token stays on the control machine, so that
 # later runs repeat the same command. A machine that has joined without the playbook has no token, and is left alone.
-- name: Join
-  vars:
+- name: Check that a server without a token does not have the address of another machine
+  ansible.builtin.shell: |
+    address=$(sed -n 's/^ *advertise *= *"\(tcp:\)\?\([^ ]*\):[0-9]*".*/\2/p' /etc/cairn/{{ role }}.toml)
+    if [ -z "$address" ] || [ "$address" = {{ server_address | quote }} ]; then exit 0; fi
+    for other in {% for name in groups.all %}{{ hostvars[name].cairn_address | default(hostvars[name].ansible_host) | default(name) | quote }} {% endfor %}; do
+      [ "$address" = "$other" ] || continue
+      echo "The {{ role }} here has the address $address: correct cairn_address. If this machine is a clone, reinstall it." >&2
+      exit 1
+    done
+  when: role != 'client' and role in joined and token is not file
+  vars: &token_file
     token: "{{ authority }}/ansible/{{ role }}-{{ inventory_hostname }}.token"
+  changed_when: false
+
+- name: Join
+  vars: *token_file
   when: role not in joined or token is file
   block:
     - name: Create the token
