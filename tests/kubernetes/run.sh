@@ -23,7 +23,7 @@ if [ -z "${CAIRN_BUILD_DIR:-}" ]; then
   cmake --build "$build" --target cairn cairn-master cairn-chunkserver cairn-csi steady_writer whole_ids
 fi
 
-(cd "$root" && cp -r --parents tests/kubernetes tests/system/*.py deploy/helm fs/csi/*.proto docs/kubernetes*.md "$lab/source")
+(cd "$root" && cp -r --parents tests/kubernetes tests/{system,support}/*.py deploy/helm fs/csi/*.proto docs/kubernetes*.md "$lab/source")
 git -C "$root" archive "$old_chart:deploy/helm/cairn" | tar -x -C "$lab/old" ||
   fail "the history has no $old_chart: run 'git fetch --unshallow'"
 CAIRN_BUILD_DIR=$build /usr/bin/python3 "$root/tests/kubernetes/build_image.py" "$lab/cairn.tar"
