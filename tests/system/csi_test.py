@@ -328,6 +328,18 @@ def snapshots_and_clones_outlast_their_source(cluster):
         assert_consistent(cluster)
 
 
+def a_clone_is_as_safe_as_an_empty_volume_of_its_class(cluster):
+    with plugins(cluster, 0) as (controller,):
+        scratch, lowered = (controller.create(name, goal=goal).volume_id for name, goal in (("scratch", "1"), ("lowered", "3")))
+        cairn("goal", "set", f"{controller.mount}/csi/{lowered}/data", "1")
+        found = []
+        for number, (source, goal) in enumerate(((scratch, "3"), (scratch, "4+2"), (lowered, "3"))):
+            write(f"{controller.mount}/csi/{source}/data/file")
+            clone = controller.create(f"clone-{number}", volume=source, goal=goal).volume_id
+            found.append(cairn_json("goal", "get", f"{controller.mount}/csi/{clone}/data/file"))
+        assert [(one["goal"], one["min_copies"]) for one in found] == [(3, 2)] * 3, found
+
+
 def one_node_writes_at_a_time(cluster):
     with plugins(cluster, 2) as (controller, a, b):
         volume = controller.create("v", mode=ONE_NODE).volume_id
@@ -480,6 +492,6 @@ def the_quick_start_needs_no_grpc(cluster):
 if __name__ == "__main__":
     assert os.path.exists(f"{BIN}/cairn-csi"), "cairn-csi was not built: run deploy/install-deps.sh --csi, then cmake"
     main([describes_itself, volumes_have_their_sizes_and_settings, snapshots_and_clones_outlast_their_source,
-          only_the_first_volume_freezes_the_mounts, a_class_limits_the_rates_of_its_volumes,
+          only_the_first_volume_freezes_the_mounts, a_class_limits_the_rates_of_its_volumes, a_clone_is_as_safe_as_an_empty_volume_of_its_class,
           one_node_writes_at_a_time, a_group_changes_the_files_only_once, killed_calls_leave_nothing,
           a_broken_mount_starts_no_pod, the_quick_start_needs_no_grpc])

@@ -69,13 +69,34 @@ Result<void> set_goal(const std::string& path, const FileGoal& goal) {
 
 // Setting a clone's goal visits all its files, which is not necessary if the source was created with that goal.
 bool has_same_goal(const VolumeContent& source, const NewVolume& wanted) {
-  if (source.path.empty()) return false;
   const Result<MountedDirectory> from = MountedDirectory::open(source.path, nullptr);
   const Result<std::optional<std::string>> request = from ? read_xattr(*from, kRequestXattr) : from.error();
   boost::system::error_code error;
   const boost::json::value parsed = boost::json::parse(request && *request ? **request : "", error);
   const boost::json::value* goal = parsed.find_pointer("/parameters/goal", error);
   return goal && goal->is_string() && goal->get_string() == wanted.parameters.at("goal");
+}
+
+Result<FileGoal> goal_at(const std::string& path) {
+  const Result<MountedFile> file = find_file(path, "", {.follow = true});
+  if (!file) return file.error();
+  return run_on_loop(get_goal, *file);
+}
+
+// A clone needs as many copies for fsync as an empty volume, even if the goal of its source has lowered that number. An
+// administrator may also have changed the source's goal since its creation.
+Result<void> set_goal_of_clone(const std::string& volume, FileGoal goal, bool created_alike) {
+  const std::string data = volume + '/' + kDataName;
+  const Result<FileGoal> inherited = goal_at(volume);
+  const Result<FileGoal> cloned = inherited ? goal_at(data) : inherited.error();
+  if (!cloned) return cloned.error();
+  if (goal.copies == 0) {  // a code
+    goal.copies = inherited->copies;
+    goal.label = inherited->label;
+  }
+  goal.min_copies = std::min(goal.copies, std::max(inherited->min_copies, cloned->min_copies));
+  const bool has_enough = cloned->copies >= goal.copies && cloned->min_copies >= goal.min_copies;
+  return created_alike && has_enough ? Result<void>() : set_goal(data, goal);
 }
 
 Result<void> create_empty(const MountedDirectory& volume) {
@@ -123,8 +144,10 @@ Result<uint64_t> Volumes::build(const std::string& volume, const NewVolume& want
   const std::string path = layout_.path_of(relative);
   Result<void> done = write_xattr(*directory, kRequestXattr, request_text(wanted));
   if (done) done = source->path.empty() ? create_empty(*directory) : create_clone(*directory, path, *source);
-  if (done && parameters.goal && !has_same_goal(*source, wanted))
-    done = set_goal(path + '/' + kDataName, *parameters.goal);
+  if (done && parameters.goal) {
+    done = source->path.empty() ? set_goal(path + '/' + kDataName, *parameters.goal)
+                                : set_goal_of_clone(path, *parameters.goal, has_same_goal(*source, wanted));
+  }
   if (done && parameters.rate.any())
     done = set_rate(*directory, parameters.rate.bytes_per_second, parameters.rate.changes_per_second);
   if (done) done = directory->sync();
