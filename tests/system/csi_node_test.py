@@ -7,7 +7,7 @@ import signal
 import subprocess
 import time
 
-from csi_client import ONE_NODE, Refused
+from csi_client import ONE_NODE, ONE_POD, Refused
 from csi_plugins import plugins
 from local_cluster import main, run, wait_for
 from support.tree_tools import as_user, cairn, cairn_json, fails, read, refused, write
@@ -273,6 +273,20 @@ def a_group_leaves_the_umask_alone(cluster):
             assert default_acls(node.publish(again, name, volume_mount_group="500")) == ["/private"]
 
 
+def only_a_new_pod_restores_the_group(cluster):
+    with plugins(cluster) as (controller, node):
+        volume = controller.create("v").volume_id
+        pod = node.publish(volume, "first", ONE_POD, volume_mount_group="500")
+        os.chown(pod, 0, 0)  # like `cp -a SOURCE/. VOLUME`
+        node.unpublish(volume, pod)
+        pod = node.publish(volume, "second", ONE_POD, volume_mount_group="500")
+        assert os.stat(pod).st_gid == 500
+        os.chown(pod, 0, 0)
+        run(["mount", "--bind", "--mkdir", pod, f"{node.pods}/subpath"])
+        node.publish(volume, "second", ONE_POD, volume_mount_group="500")  # as after a restart of the kubelet
+        assert os.stat(pod).st_gid == 0
+
+
 def a_failed_change_of_the_group_keeps_the_acls_of_users(cluster):
     with plugins(cluster) as (controller, node):
         volume = controller.create("v").volume_id
@@ -337,5 +351,6 @@ if __name__ == "__main__":
     main([a_reinstalled_node_offers_its_volumes, claims_in_use_are_kept, a_replaced_mount_keeps_the_claims_of_its_pods,
           a_claim_is_kept_until_its_volume_is_bound, the_controller_restores_from_the_trash_of_a_claimed_volume,
           static_volumes_at_the_top_are_offered, a_group_leaves_the_umask_alone, a_failed_change_of_the_group_keeps_the_acls_of_users,
-          an_interrupted_change_by_0_4_0_loses_its_acls, the_acls_of_0_4_0_are_removed_once, a_volume_changes_hands_safely],
+          an_interrupted_change_by_0_4_0_loses_its_acls, the_acls_of_0_4_0_are_removed_once, a_volume_changes_hands_safely,
+          only_a_new_pod_restores_the_group],
          only_by_name=[a_running_plugin_looks_again, a_covered_bind_causes_a_warning])

@@ -53,13 +53,13 @@ Result<void> NodeVolumes::prepare_writing(const std::string& volume, const Mount
   } else if (!is_static(volume) && !use.created_for_all && !published) {
     claimed = claims_.share(volume, content);
   }
-  if (!claimed || is_static(volume)) return claimed;
+  // A restarted kubelet repeats the call while the pod runs. Its files must keep their groups and modes then.
+  if (!claimed || is_static(volume) || published) return claimed;
   const Result<MountedDirectory> directory = layout_.open_volume(volume);
   if (!directory) return directory.error();
-  // Running pods can make the removal fail. The volume has worked with the ACLs, so the new pod starts anyway. A
-  // repeated call does not try again: the removal may take longer than the kubelet waits.
+  // Running pods can make the removal fail. The volume has worked with the ACLs, so the new pod starts anyway.
   Result<bool> has_acls = may_have_group_acls(*directory, use.group.has_value());
-  if (has_acls && *has_acls && !published) {
+  if (has_acls && *has_acls) {
     const Result<void> removed = remove_group_acls(*directory);
     has_acls = removed ? Result<bool>(false) : removed.error();
   }
@@ -89,7 +89,7 @@ Result<void> NodeVolumes::publish(const std::string& volume, const std::string& 
     return Error(ErrorCode::kExists, target + " has another volume, or other options");
   }
   std::erase_if(others, [this](const KernelMount& bind) { return layout_.is_mountpoint(bind.mountpoint); });
-  if (use.writers == Writers::kOnePod && !others.empty())
+  if (use.writers == Writers::kOnePod && !published && !others.empty())
     return Error(ErrorCode::kBusy,
                  "only one pod may use the volume, and it is published at " + others.front().mountpoint);
 

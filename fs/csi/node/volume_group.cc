@@ -34,9 +34,11 @@ Result<void> change_group(int directory, const std::string& name, uint32_t group
 Result<void> give_to_group(const MountedDirectory& volume, uint32_t group, bool has_acls) {
   const Result<std::optional<std::string>> before = read_xattr(volume, kGroupXattr);
   if (!before) return before.error();
-  if (*before == std::to_string(group)) return {};
   const Result<MountedDirectory> data = volume.below(kDataName);
   if (!data) return data.error();
+  struct stat top{};  // a copy or a restore into the volume may have changed the group
+  if (::fstat(data->descriptor(), &top) != 0) return errno_error(kDataName);
+  if (*before == std::to_string(group) && top.st_gid == group) return {};
   Result<void> done =
       *before || !has_acls ? write_xattr(volume, kGroupXattr, has_acls ? "" : kGroupChanging) : Result<void>();
   if (done) done = change_group(volume.descriptor(), kDataName, group);
