@@ -138,6 +138,11 @@ class Platforms(unittest.TestCase):
         self.assertEqual({"argocd.argoproj.io/hook": "Sync"}, first["annotations"])
         self.assertNotEqual(first["name"], second["name"])
 
+    def test_the_monthly_job_never_creates_an_authority(self):
+        chart = Rendered()
+        jobs = chart.of_kind("Job")[0], chart.of_kind("CronJob")[0]["spec"]["jobTemplate"]
+        self.assertEqual([True, False], [job["spec"]["template"]["spec"]["volumes"][0]["secret"]["optional"] for job in jobs])
+
     def test_old_kubernetes_gets_no_admission_policy(self):
         self.assertEqual([0, 2], [len(Rendered(f"--kube-version={version}").of_kind("ValidatingAdmissionPolicy")) for version in ("1.29.9", "1.30.1-gke.1")])
 

@@ -482,6 +482,38 @@ def a_broken_mount_starts_no_pod(cluster):
         assert controller.process.wait() == 1
 
 
+# Stands in for curl and the API server. Each Secret is a file in the working directory.
+FAKE_CURL = r"""
+curl() {
+  sent=
+  for word; do
+    case ${previous:-} in --output) output=$word ;; --data-binary) sent=${word#@} ;; esac
+    previous=$word
+  done
+  if [ -n "$sent" ]; then cp "$sent" "$(cut -d'"' -f14 "$sent")"; else cp "${word##*/}" "$output" 2>/dev/null; fi && echo 200 || echo 404
+}
+"""
+
+
+def the_certificates_of_a_cluster_are_not_replaced_by_foreign_ones(cluster):
+    def job(authority):
+        script = read(f"{SOURCE}/deploy/container/cairn-secrets").decode().replace("/var/run/secrets/kubernetes.io/serviceaccount", ".")
+        return run(["sh", "-c", FAKE_CURL + script, "sh", "cairn", authority], cwd=cluster.folder, check=False,
+                   env={"PATH": f"{BIN}:{os.defpath}", "KUBERNETES_SERVICE_HOST": "unused", "KUBERNETES_SERVICE_PORT": "1"})
+
+    for name in ("namespace", "token"):
+        write(f"{cluster.folder}/{name}")
+    for name, number in (("own", "1"), ("replaced", "1"), ("foreign", "2")):
+        cairn("cluster", "init", f"{cluster.folder}/{name}", "--cluster", number * 16)
+    assert job("own").returncode == 0
+    os.unlink(f"{cluster.folder}/cairn-master")
+    before = read(f"{cluster.folder}/cairn-client")
+    for authority, text in (("foreign", "2" * 16), ("missing", "is missing")):
+        done = job(authority)
+        assert done.returncode == 1 and text in done.stdout and read(f"{cluster.folder}/cairn-client") == before, done.stdout
+    assert job("replaced").returncode == 0 and read(f"{cluster.folder}/cairn-client") != before
+
+
 def the_quick_start_needs_no_grpc(cluster):
     packages = run([f"{SOURCE}/deploy/install-deps.sh", "--build", "--run", "--list"]).stdout
     commands = run(["ninja", "-C", f"{BIN}/..", "-t", "commands", "cairn", "cairn-master", "cairn-chunkserver"]).stdout
@@ -494,4 +526,4 @@ if __name__ == "__main__":
     main([describes_itself, volumes_have_their_sizes_and_settings, snapshots_and_clones_outlast_their_source,
           only_the_first_volume_freezes_the_mounts, a_class_limits_the_rates_of_its_volumes, a_clone_is_as_safe_as_an_empty_volume_of_its_class,
           one_node_writes_at_a_time, a_group_changes_the_files_only_once, killed_calls_leave_nothing,
-          a_broken_mount_starts_no_pod, the_quick_start_needs_no_grpc])
+          a_broken_mount_starts_no_pod, the_certificates_of_a_cluster_are_not_replaced_by_foreign_ones, the_quick_start_needs_no_grpc])
