@@ -127,6 +127,21 @@ class Values(unittest.TestCase):
         self.assertEqual({part: {"from": name, "scrape": "true"} for part, name in origins.items()}, found)
 
 
+class Servers(unittest.TestCase):
+    def test_a_new_server_refuses_a_volume_of_its_own_cluster(self):
+        chart = Rendered()
+        own = chart.settings("master")["master.group"]
+        for role, directory in (("master", "master"), ("chunkserver", "chunks")):
+            for masters, has_data, starts in ((own, False, False), (own, True, True), ("other:9400", False, True)):
+                with tempfile.TemporaryDirectory() as data:
+                    Path(data, "mounts").write_text(f"cairn\\043{masters} {data} fuse.cairn rw 0 0\n")
+                    if has_data:
+                        Path(data, directory).mkdir()
+                    script = chart.containers(role)[0]["command"][2].replace("/data", data).replace("/proc/mounts", f"{data}/mounts")
+                    output = subprocess.getoutput(script.replace(f"exec cairn-{role}", "exec echo started"))
+                    self.assertIn("started" if starts else "servers.storageClass", output)
+
+
 class Platforms(unittest.TestCase):
     def test_sidecars_have_the_selinux_type_of_the_driver(self):
         for options, expected in (([], {"type": "spc_t"}), (["--set=controller.sidecarSeLinuxType="], None)):

@@ -10,6 +10,14 @@
 {{- end }}
 {{- end }}
 
+{{- /* Cairn's class can become the default one after the installation. Takes (list $ "DIRECTORY_OF_THE_SERVER"). */}}
+{{- define "cairn.checkDisk" -}}
+if [ ! -e {{ last . }} ] && grep -q '\.{{ include "cairn.domain" (list (first .) "master") }}.* /data fuse.cairn ' /proc/mounts; then
+  echo "This server's disk is a volume of its own cluster. Upgrade with another servers.storageClass, and then delete this pod and its PVC."
+  exit 1
+fi
+{{- end }}
+
 {{- if .Values.servers.enabled }}
 {{- range $role, $port := dict "master" 9400 "chunkserver" 9410 }}
 {{- $name := printf "%s-%s" $.Release.Name $role }}
@@ -73,6 +81,7 @@ spec:
         - sh
         - -c
         - |
+          {{- include "cairn.checkDisk" (list $ "/data/master") | nindent 10 }}
           [ -n "$RECOVERY" ] || exec cairn-master "$@"
           echo "This master does not start, because the ConfigMap {{ $.Release.Name }}-recovery exists."
           trap exit TERM
@@ -85,7 +94,13 @@ spec:
         - --set=cluster.default_min_copies=1  # otherwise fsync would wait for a second chunkserver
         {{- end }}
         {{- else }}
-        command: [sh, -c, 'mkdir -p /data/chunks && exec cairn-chunkserver "$@"', sh]
+        command:
+        - sh
+        - -c
+        - |
+          {{- include "cairn.checkDisk" (list $ "/data/chunks") | nindent 10 }}
+          mkdir -p /data/chunks && exec cairn-chunkserver "$@"
+        - sh
         args:
         - --set=store.directories=/data/chunks
         - --set=chunkserver.masters={{ include "cairn.masters" $ }}
