@@ -73,6 +73,16 @@ class Values(unittest.TestCase):
         self.assertIn("ReadWriteOnce", helm(*WITH_SERVERS, values={"mount": {"options": "noatime,host=east"}}).stderr)
         Rendered(values={"mount": {"options": "host=$(NODE).east"}, "cluster": {"directory": "/k8s/east/"}})
 
+    def test_nodes_mount_the_same_directory_as_the_controller(self):
+        self.assertIn("cluster.directory", helm(*WITH_SERVERS, values={"mount": {"options": "subdir=/k8s"}}).stderr)
+
+    def test_values_of_other_types_mean_the_same(self):
+        def given(options, domain, default, label):
+            return Rendered(values={"mount": {"options": options, "nodeSelector": {"storage": label}}, "clusterDomain": domain,
+                                    "storageClass": {"default": default}}).objects
+
+        self.assertEqual(given("", "cluster.local", False, "true"), given(None, None, "false", True))
+
     def test_other_forms_of_values_still_work(self):
         Rendered(values={
             "imagePullSecrets": [{"name": "registry"}], "global": {"any": 1},

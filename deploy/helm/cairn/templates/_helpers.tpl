@@ -50,14 +50,18 @@ imagePullPolicy: {{ .Values.imagePullPolicy }}
 {{/* Where a part runs. Takes (list $ VALUES_OF_THE_PART). */}}
 {{- define "cairn.placement" -}}
 imagePullSecrets: {{ toJson (first .).Values.imagePullSecrets }}
-nodeSelector: {{ toJson (merge (dict "kubernetes.io/os" "linux") (last .).nodeSelector) }}
+{{- $labels := dict }}
+{{- range $key, $value := (last .).nodeSelector }}
+{{- $_ := set $labels $key (include "cairn.text" $value) }}
+{{- end }}
+nodeSelector: {{ toJson (set $labels "kubernetes.io/os" "linux") }}
 enableServiceLinks: false
 {{- end }}
 
 {{/* The domain of the pods of a StatefulSet. Takes (list $ "ROLE"). */}}
 {{- define "cairn.domain" -}}
 {{- $ := first . }}
-{{- printf "%s-%s.%s.svc.%s" $.Release.Name (last .) $.Release.Namespace $.Values.clusterDomain }}
+{{- printf "%s-%s.%s.svc.%s" $.Release.Name (last .) $.Release.Namespace ($.Values.clusterDomain | default "cluster.local") }}
 {{- end }}
 
 {{- define "cairn.masters" -}}

@@ -9,7 +9,7 @@ spec:
   volumeLifecycleModes: [Persistent]
 {{- with .Values.storageClass }}
 {{- if .create }}
-{{- if and $.Values.servers.enabled (or (eq $.Values.servers.storageClass .name) (and .default (not $.Values.servers.storageClass))) }}
+{{- if and $.Values.servers.enabled (or (eq $.Values.servers.storageClass .name) (and (eq (toString .default) "true") (not $.Values.servers.storageClass))) }}
 {{- fail "the servers cannot store their data on Cairn itself: set servers.storageClass to another class" }}
 {{- end }}
 ---

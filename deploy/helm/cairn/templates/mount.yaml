@@ -5,6 +5,8 @@
 {{- range splitList "," (.Values.mount.options | default "") }}
 {{- if and (hasPrefix "host=" .) (not (contains "$(NODE)" .)) }}
 {{- fail "with one host name, all nodes could write to a ReadWriteOnce volume: use host=$(NODE).SUFFIX in mount.options" }}
+{{- else if and (hasPrefix "subdir=" .) ($.Values.storageClass).create }}
+{{- fail "with subdir in mount.options, the nodes would not find the controller's volumes: use cluster.directory instead, or storageClass.create=false" }}
 {{- end }}
 {{- end }}
 {{- range $part := list "mount" "hold" }}
@@ -45,7 +47,7 @@ spec:
         - --hold=/run/cairn-hold/socket
         - --stay={{ $.Values.mount.staySeconds }}
         - -onoadmin,nosuid,nodev,host=$(NODE),mount_timeout=600{{ if $cache }},cache_dir=/var/cache/cairn{{ end }}
-        - {{ printf "-o,%s" $.Values.mount.options | quote }}
+        - {{ printf "-o,%s" ($.Values.mount.options | default "") | quote }}
         readinessProbe:
           exec: {command: [sh, -c, "test -e /run/cairn/mounts/*.mount"]}
           periodSeconds: 2
