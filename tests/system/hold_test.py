@@ -7,7 +7,7 @@ import socket
 import subprocess
 import unittest.mock
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, Cluster, main, run, wait_for
 from support.hosts import reserved_port
 from support.restart_checks import error_of, get, keeps_what_is_open, start
 from support.restarts import LONG_SESSIONS, Mount
@@ -50,6 +50,10 @@ class Node:
         process, log = self.start("mount.ready", *self.pods.pop(0))
         self.wait_until_held()
         return process, Mount(self.cluster, watchdog=process.pid, log=log)
+
+    def changed_pod(self, masters, *options):
+        """Returns at its first line of output."""
+        return self.start("\n", *self.prepare("mount", masters, self.path, "--foreground", "--hold", f"{self.cluster.folder}/hold.sock", *options))
 
     def __enter__(self):
         return self
@@ -220,6 +224,28 @@ def the_last_of_pod_and_hold_unmounts(cluster):
             node.hold()
 
 
+def a_pod_of_another_cluster_does_not_take_over(cluster):
+    with Node(cluster) as node:
+        pod, _ = node.pod()
+        write(f"{node.path}/old")
+        with unittest.mock.patch.dict(os.environ):  # like a container, it has its own run directory
+            other = Cluster(chunkservers=1)
+            try:
+                other.up()
+                stranger, log = node.changed_pod(other.masters())
+                wait_for("one pod to end", lambda: (pod.poll(), stranger.poll()) != (None, None))
+                assert stranger.poll() == 1 and f"'umount -l {node.path}'".encode() in get(log)
+                assert os.listdir(node.path) == ["old"]
+                run(["umount", "-l", node.path])
+                pod.wait(PATIENCE)
+                _, log = node.changed_pod(other.masters())
+                wait_for("the new mount", lambda: b"mount.ready" in get(log))
+                assert os.listdir(node.path) == []
+                cluster.umount(node.path)
+            finally:
+                other.clean()
+
+
 def each_pod_serves_the_metrics_on_the_same_port(cluster):
     def page(path):
         return run(["curl", "--silent", "--noproxy", "*", "--write-out", "%{http_code}", f"http://{address}{path}"], check=False).stdout
@@ -242,4 +268,4 @@ def each_pod_serves_the_metrics_on_the_same_port(cluster):
 if __name__ == "__main__":
     main([a_held_mount_survives_its_pods, a_pod_that_comes_too_late_reports_the_losses, signals_during_a_handover_lose_nothing,
           a_holder_does_not_wait_forever, a_standby_serves_between_pods_that_stay, a_failing_standby_leaves_the_mount_to_the_next_pod,
-          the_last_of_pod_and_hold_unmounts, each_pod_serves_the_metrics_on_the_same_port])
+          the_last_of_pod_and_hold_unmounts, each_pod_serves_the_metrics_on_the_same_port, a_pod_of_another_cluster_does_not_take_over])

@@ -95,6 +95,30 @@ Result<void> StateMemory::check(int fd) {
                            head.format, kStateFormatOldest, kStateFormat));
 }
 
+// The cluster never changes, so an erased record is as good as the current one. Reads only copies of the slots.
+uint64_t StateMemory::cluster_of(int fd) {
+  struct stat file{};
+  if (::fstat(fd, &file) != 0) return 0;
+  const auto bytes = static_cast<size_t>(file.st_size);
+  if (bytes < SlotAllocator::kSegmentBytes || bytes > kBytesMax) return 0;
+  void* mapped = ::mmap(nullptr, bytes, PROT_READ, MAP_SHARED | MAP_NORESERVE, fd, 0);
+  if (mapped == MAP_FAILED) return 0;
+  const SlotAllocator slots(std::span(static_cast<std::byte*>(mapped), bytes),
+                            static_cast<uint8_t*>(mapped) + kTableOffset);
+  for (const std::span<std::byte> segment : slots.record_segments()) {
+    const size_t slot_bytes = slots.slot_at(segment.data(), Use::kRecords).size();
+    const std::vector copy(segment.begin(), segment.end());
+    for (size_t offset = 0; slot_bytes != 0 && offset < copy.size(); offset += slot_bytes) {
+      const Slot& slot = *reinterpret_cast<const Slot*>(&copy[offset]);
+      if (slot.kind != static_cast<uint32_t>(KeptSession::kKind)) continue;
+      if (slot.size > slot_bytes - sizeof slot || slot.checksum != slot.sum()) continue;
+      std::string_view content(slot.content(), slot.size);
+      if (const uint64_t cluster = take_from_record<KeptSession>(content).cluster; cluster != 0) return cluster;
+    }
+  }
+  return 0;
+}
+
 Result<std::shared_ptr<StateMemory>> StateMemory::open(int fd, const std::function<bool(uint64_t)>& awaits) {
   Result<void> readable = check(fd);
   if (!readable) return readable.error();

@@ -89,6 +89,8 @@ class StateMemory {
   static Result<int> create(uint64_t write_buffer_bytes);
   // kNotSupported if this program cannot read the format.
   static Result<void> check(int fd);
+  // KeptSession::cluster; 0 if the mount has never had a session. Another process may still use the memory.
+  static uint64_t cluster_of(int fd);
   // Maps the memory, which no other process may use any more. `awaits`: whether the kernel still waits for the answer
   // to a request.
   static Result<std::shared_ptr<StateMemory>> open(int fd, const std::function<bool(uint64_t)>& awaits);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <fmt/format.h>
 #include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -24,10 +25,10 @@ constexpr Duration kPreviousExitWait = std::chrono::seconds(10);
 // Below the time that the watchdog gives a check, so that a failure names the masters.
 constexpr Duration kCheckConnectWait = std::chrono::seconds(25);
 
-Task<int> try_masters(World* world, ClientOptions options, Result<void>* outcome) {
+Task<int> try_masters(World* world, ClientOptions options, Result<ClusterId>* outcome) {
   Result<std::unique_ptr<FileSystem>> connected = co_await FileSystem::connect(*world, std::move(options));
+  *outcome = connected ? Result<ClusterId>((*connected)->cluster()) : connected.error();
   if (connected) (void)co_await (*connected)->close(world->clock().now() + std::chrono::seconds(2));
-  if (!connected) *outcome = connected.error();
   co_return 0;
 }
 
@@ -75,8 +76,16 @@ Result<void> check_successor(const MountOptions& options, int memory) {
   std::unique_ptr<RealWorld> world = RealWorld::make({});
   Result<std::shared_ptr<Credentials>> secured = use_tls(*world, options.tls, PeerRole::kClient, options.tls_folders);
   if (!secured) return Error(secured.code(), in_words(secured.error()));
-  world->run(try_masters(world.get(), std::move(client), &able));
-  return able;
+  Result<ClusterId> reached = ClusterId();
+  world->run(try_masters(world.get(), std::move(client), &reached));
+  if (!reached) return reached.error();
+  // A remount has the mount's own list of masters, in which an old address may belong to another cluster by now.
+  const ClusterId own(options.only_check ? 0 : StateMemory::cluster_of(memory));
+  if (!own || own == *reached) return {};
+  return Error(ErrorCode::kWrongCluster,
+               fmt::format("{0} is a mount of cluster {1}, but these masters belong to cluster {2}: correct their "
+                           "addresses. To change the cluster, stop the mount's programs, and run 'umount -l {0}'",
+                           options.mountpoint, own, *reached));
 }
 
 Result<std::optional<Succession>> take_held_mount(const MountOptions& options, MountKeeper& keeper) {

@@ -8,7 +8,7 @@
 
 namespace cairn {
 
-// Checks that this program can read the mount's state, has a certificate, and reaches the masters. Changes nothing.
+// Checks that this program can read the mount's state, has a certificate, and reaches its masters. Changes nothing.
 // Afterwards, threads may exist.
 Result<void> check_successor(const MountOptions& options, int memory);
 
