@@ -246,6 +246,18 @@ def a_pod_of_another_cluster_does_not_take_over(cluster):
                 other.clean()
 
 
+def a_pod_with_another_host_name_keeps_the_claims(cluster):
+    with Node(cluster, settings={}) as node:
+        pod, _ = node.pod()
+        run([CAIRN, "claim", "take", node.path])
+        pod.kill()
+        wait_for("the end of the session", lambda: b"master.session_expired" in get(f"{cluster.dir}/log/master.log"))
+        node.changed_pod(cluster.masters(), "-ohost=renamed")
+        wait_for("the next session", lambda: error_of(os.listdir, node.path) == 0)
+        write(f"{node.path}/file")
+        cluster.umount(node.path)
+
+
 def each_pod_serves_the_metrics_on_the_same_port(cluster):
     def page(path):
         return run(["curl", "--silent", "--noproxy", "*", "--write-out", "%{http_code}", f"http://{address}{path}"], check=False).stdout
@@ -268,4 +280,5 @@ def each_pod_serves_the_metrics_on_the_same_port(cluster):
 if __name__ == "__main__":
     main([a_held_mount_survives_its_pods, a_pod_that_comes_too_late_reports_the_losses, signals_during_a_handover_lose_nothing,
           a_holder_does_not_wait_forever, a_standby_serves_between_pods_that_stay, a_failing_standby_leaves_the_mount_to_the_next_pod,
-          the_last_of_pod_and_hold_unmounts, each_pod_serves_the_metrics_on_the_same_port, a_pod_of_another_cluster_does_not_take_over])
+          the_last_of_pod_and_hold_unmounts, each_pod_serves_the_metrics_on_the_same_port, a_pod_of_another_cluster_does_not_take_over,
+          a_pod_with_another_host_name_keeps_the_claims])

@@ -65,7 +65,8 @@ void MasterLink::start_renewing() {
 
 void MasterLink::keep_session() {
   memory().put(session_record_,
-               KeptSession{.session = session_.value, .cluster = cluster_.value, .next_sequence = next_sequence_});
+               KeptSession{.session = session_.value, .cluster = cluster_.value, .next_sequence = next_sequence_},
+               options_.host);
 }
 
 void MasterLink::restore() {
@@ -73,6 +74,8 @@ void MasterLink::restore() {
     session_ = SessionId(found.value.session);
     cluster_ = ClusterId(found.value.cluster);
     next_sequence_ = found.value.next_sequence;
+    // Under another name, the mount's next session would lose its claims.
+    if (!found.tail.empty()) options_.host = found.tail;
     session_record_ = std::move(found.record);
   }
   for (auto& found : memory().take<KeptChange>()) {

@@ -36,6 +36,7 @@ enum class RecordKind : uint8_t {
 
 // ---------------------------------------------------------------- the client
 
+// Tail, from 0.6.0 on: the host name of the mount's sessions.
 struct KeptSession {
   static constexpr RecordKind kKind = RecordKind::kSession;
   uint64_t session = 0;
