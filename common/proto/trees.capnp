@@ -223,7 +223,9 @@ struct Subtree {
   # What a directory has of its own, without what it inherits.
 
   path @0 :Data;                  # relative to the directory of the request
-  settings @1 :SetTreeOp;         # gives another directory the same ones
+  settings @1 :SetTreeOp;
+  # Gives another directory the same ones. From 0.6.0, its `directory` is set if the directory has an export, a claim
+  # or a mirror.
   limits @2 :Limits $optional;    # null: it has no account
   snapshots @3 :UInt32;
 }

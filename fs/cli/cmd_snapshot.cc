@@ -26,6 +26,7 @@ struct SnapshotArguments {
   std::string name, newer_name, to, masters;
   std::vector<std::string> names;
   ScheduleChanges schedule;
+  bool force = false;
   bool json = false;
 };
 
@@ -153,7 +154,7 @@ Result<void> print_checksum(const SnapshotArguments& arguments) {
 }
 
 Result<void> restore_from_snapshot(const SnapshotArguments& arguments) {
-  Result<SnapshotRestored> restored = restore_snapshot(arguments.path, arguments.to, show_progress);
+  Result<SnapshotRestored> restored = restore_snapshot(arguments.path, arguments.to, arguments.force, show_progress);
   if (!restored) return restored.error();
   print_line("restored {}", restored->path.string());
   if (!restored->previous.empty()) print_line("its previous content is in {}", restored->previous.string());
@@ -244,6 +245,7 @@ void add_snapshot_commands(CLI::App& app, Action& action) {
       ->add_option("path", arguments->to,
                    "Path of a new, writable copy (default: the original place; its content moves aside)")
       ->check([](const std::string& text) { return text.empty() ? "it is empty" : ""; });
+  restore->add_flag("--force", arguments->force, "Roll back although exports, claims or mirrors below move aside");
   restore->footer(
       "Examples:\n"
       "  cairn snapshot restore /mnt/cairn/db/.snapshots/monday                      # roll back\n"

@@ -15,7 +15,7 @@ import time
 from local_cluster import CAIRN, PATIENCE, main, run, wait_for, wait_for_data
 from support.guests import Guests, close, exports
 from support.tree_tools import (ALICE, BOB, MIB, STAFF, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_directory,
-                                make_varied_tree, read, refused, repeating, snapshot_names, start, trash_paths, write)
+                                make_varied_tree, read, refused, repeating, snapshot_names, start, tmpfs_on, trash_paths, write)
 
 
 def change_everything(tree):
@@ -203,8 +203,9 @@ def a_rollback_is_not_alone(cluster):
         refused("another command", "snapshot", "restore", kept)
         fcntl.flock(lock, fcntl.LOCK_UN)
     cairn("claim", "take", f"{two}/tree/1")
+    refused("claims or mirrors of 1 ", "snapshot", "restore", kept)
     with repeating(lambda: run(["mkdir", "-p", f"{two}/tree/0"], check=False)):
-        assert "the claim of 1" in cairn("snapshot", "restore", kept)
+        assert "claim or mirror of 1," in cairn("snapshot", "restore", kept, "--force")
     assert set(os.listdir(tree)) == names
     cairn("quota", "set", tree, "--files", "50")  # too few for both versions
     cairn("snapshot", "restore", kept)
@@ -244,6 +245,22 @@ def a_rollback_keeps_the_settings_below(cluster):
     roll_back()
     assert "no schedule" in cairn("snapshot", "schedule", f"{home}.before-s-2/.restoring-s/staff/alice")
     assert_consistent(cluster)
+
+
+def a_rollback_moves_no_export_or_mountpoint_aside(cluster):
+    (mount,) = start(cluster)
+    tree, inner = f"{mount}/my tree", make_directory(f"{mount}/my tree/a/inner")
+    cairn("trash", "set", tree, "1d")
+    kept = cairn("snapshot", "create", tree).strip()
+    with tmpfs_on(inner):
+        refused("inner is a mountpoint", "snapshot", "restore", kept)
+    exports(cluster, "add", "/my tree/a/inner", "--client", "laptop", "--read-only")
+    before = describe(mount)
+    refused("mirrors of a/inner ", "snapshot", "restore", kept)
+    assert_tree(mount, before)
+    cairn("snapshot", "restore", f"{kept}/a/inner")
+    os.rmdir(inner)  # its export has ended
+    assert "mount them again" in cairn("snapshot", "restore", kept)
 
 
 def a_refused_rollback_leaves_nothing(cluster):
@@ -429,6 +446,6 @@ def owners_and_exports_limit_access(cluster):
 if __name__ == "__main__":
     main([a_snapshot_keeps_everything, diff_names_each_change, clones_and_restores_equal_the_original, an_interrupted_restore_loses_nothing,
           a_rollback_keeps_the_settings_below, a_refused_rollback_leaves_nothing, a_snapshot_follows_a_lower_goal_and_the_command_says_so,
-          a_rollback_is_not_alone,
+          a_rollback_is_not_alone, a_rollback_moves_no_export_or_mountpoint_aside,
           a_snapshot_is_one_instant, a_schedule_survives_a_failover, a_snapshot_waits_for_a_stopped_mount, owners_and_exports_limit_access],
          only_by_name=[a_stopped_mount_delays_a_snapshot_until_its_session_ends])

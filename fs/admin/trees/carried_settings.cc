@@ -29,7 +29,8 @@ Result<CarriedSettings> CarriedSettings::read(const MountedDirectory& live, cons
   Result<TreeInfoReply> found = live.subtrees();
   if (!found) return found.error();
   CarriedSettings settings;
-  for (const Subtree& subtree : found->subtrees) {
+  for (Subtree& subtree : found->subtrees) {
+    if (std::exchange(subtree.settings.directory, {})) settings.irreplaceable_.push_back(subtree.path);
     if (!has_settings(subtree)) continue;
     // An interrupted rollback may have moved the directory aside. Its clone had the settings by then.
     const bool in_clone = subtree.path.starts_with(clone_stem);

@@ -19,12 +19,16 @@ class CarriedSettings {
   static Result<CarriedSettings> read(const MountedDirectory& live, const MountedDirectory& snapshot,
                                       const std::string& clone_stem);
 
+  // The subdirectories with an export, a claim or a mirror, which a clone cannot get. Masters up to 0.5.0 name none.
+  const std::vector<std::string>& irreplaceable() const { return irreplaceable_; }
+
   Result<void> apply_to(const MountedDirectory& clone) const;
   // Ends the schedules in the previous content. Returns a line for each thing that has stayed with it.
   std::vector<std::string> leave(const MountedDirectory& previous) const;
 
  private:
   TreeInfoReply live_;
+  std::vector<std::string> irreplaceable_;
   std::string clone_stem_;
   std::map<std::string, Subtree> carried_;  // by the path in the snapshot
 };

@@ -1,6 +1,10 @@
 #include "fs/admin/trees/mount_borders.h"
 
+#include <climits>
 #include <fcntl.h>
+#include <memory>
+#include <mntent.h>
+#include <vector>
 
 #include "common/runtime/owned_file.h"
 #include "fs/fuse/kernel_mount.h"
@@ -19,6 +23,21 @@ Result<bool> is_mountpoint(int directory, const std::string& name) {
   const Result<int> inner = outer ? mount_id_of(entry.fd(), name) : outer;
   if (!inner) return inner.error();
   return *inner != *outer;
+}
+
+Result<void> check_no_mounts_below(const std::filesystem::path& directory) {
+  const std::unique_ptr<FILE, int (*)(FILE*)> list(::setmntent("/proc/self/mounts", "re"), ::endmntent);
+  if (!list) return errno_error("/proc/self/mounts");
+  std::vector<char> line(size_t{4} * PATH_MAX);
+  for (mntent entry{}; ::getmntent_r(list.get(), &entry, line.data(), static_cast<int>(line.size())) != nullptr;) {
+    const std::filesystem::path path = entry.mnt_dir;
+    if (!path.native().starts_with(directory.native() + '/')) continue;
+    // The list also has mounts that a later one hides.
+    const OwnedFile parent(::open(path.parent_path().c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+    if (parent && is_mountpoint(parent.fd(), path.filename()).value_or(false))
+      return Error(ErrorCode::kBusy, path.string() + " is a mountpoint: unmount it first");
+  }
+  return {};
 }
 
 }  // namespace cairn

@@ -2,6 +2,7 @@
 // RHEL 8 leaves these fields zero. Blocking.
 #pragma once
 
+#include <filesystem>
 #include <string>
 
 #include "common/base/result.h"
@@ -13,5 +14,7 @@ Result<int> mount_id_of(int fd, const std::string& name);
 
 // Whether something is mounted on the entry `name` of the open directory. Follows no symbolic link.
 Result<bool> is_mountpoint(int directory, const std::string& name);
+// kBusy if something is mounted at any depth below the directory. Its path must be canonical.
+Result<void> check_no_mounts_below(const std::filesystem::path& directory);
 
 }  // namespace cairn

@@ -5,7 +5,8 @@
 #include <climits>
 #include <cstdio>
 #include <fcntl.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -16,7 +17,6 @@
 #include "fs/admin/files/inode_number.h"
 #include "fs/admin/mounts/mount_tools.h"
 #include "fs/admin/trees/carried_settings.h"
-#include "fs/admin/trees/claims.h"
 #include "fs/admin/trees/clones.h"
 #include "fs/admin/trees/mount_borders.h"
 #include "fs/admin/trees/mounted_directory.h"
@@ -133,10 +133,6 @@ Result<void> check_movable(int directory, const std::filesystem::path& path) {
   for (const std::string& name : *names) {
     struct statx st{};
     if (::statx(directory, name.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE | STATX_UID, &st) != 0) continue;
-    const Result<bool> mounted = is_mountpoint(directory, name);
-    if (!mounted && !mounted.failed_with(ErrorCode::kNotFound)) return mounted.error();
-    if (mounted && *mounted)
-      return Error(ErrorCode::kBusy, (path / name).string() + " is a mountpoint: unmount it first");
     if (S_ISDIR(st.stx_mode) && st.stx_uid != ::geteuid() &&
         ::faccessat(directory, name.c_str(), W_OK, AT_EACCESS) != 0 && errno == EACCES) {
       return Error(ErrorCode::kAccess,
@@ -145,6 +141,15 @@ Result<void> check_movable(int directory, const std::filesystem::path& path) {
     }
   }
   return {};
+}
+
+// The restored directory would lack the protection, and its clients would go on working in the previous content.
+Result<void> check_replaceable(const CarriedSettings& settings) {
+  if (settings.irreplaceable().empty()) return {};
+  return Error(ErrorCode::kBusy,
+               fmt::format("the exports, claims or mirrors of {} would move aside with the previous content: restore "
+                           "such directories and the entries beside them one by one, or add --force",
+                           fmt::join(settings.irreplaceable(), ", ")));
 }
 
 // Moves all of the names, or tries to leave all of them. Names that `to` already has are exchanged at the end.
@@ -262,10 +267,12 @@ Result<SnapshotRestored> replace_entries(const MountedDirectory& directory, cons
       return errno_error((live / clone).string());
     restored.stayed.push_back(name + ": programs still use the directory, so stop them and roll back again");
   }
-  if (const Result<std::vector<ClaimInfo>> claims = list_claims(*aside, WhoseClaims::kAllMounts)) {
-    for (const ClaimInfo& claim : *claims)
-      restored.stayed.push_back("the claim of " + claim.path + ", which no longer protects the original path");
-  }
+  for (const std::string& path : settings.irreplaceable())
+    restored.stayed.push_back("the export, claim or mirror of " + path + ", which no longer covers the original path");
+  // The masters do not know which directory a mount shows.
+  if (struct stat st{}; ::fstat(aside->descriptor(), &st) == 0 && st.st_nlink > 2)
+    restored.stayed.emplace_back(
+        "any mounts of its subdirectories, as with --subdir or in containers: mount them again");
   // This fails at the root of a mount or of an account, or without permission. The entries then stay inside.
   const std::filesystem::path sibling = sibling_for_previous(live, snapshot);
   const bool moved = ::renameat2(fd, previous.c_str(), AT_FDCWD, sibling.c_str(), RENAME_NOREPLACE) == 0;
@@ -275,7 +282,7 @@ Result<SnapshotRestored> replace_entries(const MountedDirectory& directory, cons
 
 Result<SnapshotRestored> restore_directory_in_place(const std::filesystem::path& source,
                                                     const std::filesystem::path& live, const std::string& snapshot,
-                                                    const ShowProgress& progress) {
+                                                    bool force, const ShowProgress& progress) {
   Result<MountedDirectory> from = MountedDirectory::open(source, progress),
                            directory = MountedDirectory::open(live, progress);
   if (!from) return from.error();
@@ -285,6 +292,7 @@ Result<SnapshotRestored> restore_directory_in_place(const std::filesystem::path&
   if (!settings) return settings.error();
   Result<void> done = check_movable(fd, live);
   if (done) done = check_movable(from->descriptor(), source);
+  if (done && !force) done = check_replaceable(*settings);
   if (!done) return done.error();
 
   const Result<OwnedFile> lock = lock_for_rollback(fd);
@@ -346,7 +354,7 @@ Result<SnapshotPath> find_snapshot_path(const std::string& text) {
   return place;
 }
 
-Result<SnapshotRestored> restore_snapshot(const std::string& typed, const std::string& to,
+Result<SnapshotRestored> restore_snapshot(const std::string& typed, const std::string& to, bool force,
                                           const ShowProgress& progress) {
   Result<SnapshotPath> place = find_snapshot_path(typed);
   if (!place) return place.error();
@@ -359,9 +367,12 @@ Result<SnapshotRestored> restore_snapshot(const std::string& typed, const std::s
     if (Result<void> cloned = clone_anything(source, target, progress); !cloned) return cloned.error();
     return SnapshotRestored{.path = target};
   }
-  const Result<SnapshotRestored> restored = is_real_directory(source) && is_real_directory(target)
-                                                ? restore_directory_in_place(source, target, place->name, progress)
-                                                : restore_by_exchange(source, target, place->name, progress);
+  // A mounted filesystem would move aside too, and `rm -r` of the previous content would then empty it.
+  if (Result<void> checked = check_no_mounts_below(target); !checked) return checked.error();
+  const Result<SnapshotRestored> restored =
+      is_real_directory(source) && is_real_directory(target)
+          ? restore_directory_in_place(source, target, place->name, force, progress)
+          : restore_by_exchange(source, target, place->name, progress);
   if (!restored.failed_with(ErrorCode::kQuota)) return restored;
   return Error(restored.code(), restored.error().context +
                                     "; a restore keeps the previous content: raise the limit, and run this again");

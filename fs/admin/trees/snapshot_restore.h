@@ -27,8 +27,8 @@ struct SnapshotRestored {
 };
 // Creates `to`, which must not exist. If `to` is empty, restores `source` in its original place. A directory there
 // keeps its inode, because exports, mountpoints, quotas and snapshots refer to it. Its subdirectories keep their
-// settings (carried_settings.h).
-Result<SnapshotRestored> restore_snapshot(const std::string& source, const std::string& to,
+// settings (carried_settings.h). Unless `force` is set, kBusy if one of them has an export, a claim or a mirror.
+Result<SnapshotRestored> restore_snapshot(const std::string& source, const std::string& to, bool force,
                                           const ShowProgress& progress);
 
 }  // namespace cairn

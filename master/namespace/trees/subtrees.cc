@@ -1,5 +1,6 @@
 #include "master/namespace/trees/subtrees.h"
 
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -15,13 +16,24 @@ constexpr size_t kSubtreeItemBytes = 512;     // in a message, with the longest 
 constexpr size_t kSubtreePathBytesMax = 4096;
 constexpr size_t kSubtreesLookedAtMax = 1024;  // for one page
 
-Subtree subtree_of(const RecordReader& records, InodeId directory, std::string path) {
+std::set<InodeId> exported_after(const RecordReader& records, uint64_t after) {
+  const std::optional<ClusterRecord> cluster = records.find<ClusterRecord>(keys::cluster());
+  if (!cluster || !cluster->exports) return {};
+  std::set<InodeId> found;
+  for (const ExportRule& rule : *cluster->exports) {
+    if (rule.directory.value > after) found.insert(rule.directory);
+  }
+  return found;
+}
+
+Subtree subtree_of(const RecordReader& records, InodeId directory, std::string path, bool exported) {
   const TreeRecord tree = tree_of(records, directory);
   Subtree subtree{.path = std::move(path),
                   .settings = {.trash_ms = tree.trash_ms,
                                .owner_snapshots = tree.owner_snapshots,
                                .trash_limit_ms = tree.trash_limit_ms},
                   .snapshots = tree.named};
+  if (exported || tree.claim || !tree.pins.empty()) subtree.settings.directory = directory;
   if (tree.schedule.every_ms != 0) subtree.settings.schedule = tree.schedule;
   if (tree.rate.any()) {
     subtree.settings.bytes_per_second = tree.rate.bytes_per_second;
@@ -54,9 +66,14 @@ Result<TreeInfoReply> read_subtrees(const RecordReader& records, const TreeInfoR
   if (Result<void> allowed = may_snapshot(records, request.user, *top); !allowed) return allowed.error();
   TreeInfoReply reply{.lists_subtrees = true, .admin = request.user.admin};
   size_t bytes = 0;
-  for (InodeId directory : trees_after(records, request.after)) {
+  const std::set<InodeId> exported = exported_after(records, request.after);
+  std::set<InodeId> directories = trees_after(records, request.after);
+  directories.insert(exported.begin(), exported.end());
+  for (InodeId directory : directories | std::views::take(kSubtreesLookedAtMax)) {
     if (bytes >= kSubtreePageBytes) break;
     reply.next = directory.value;
+    const std::optional<InodeRecord> inode = records.inode(directory);
+    if (!inode || inode->attributes.nlink == 0) continue;  // an export outlasts its directory
     std::string path = path_below(records, directory, request.directory).value_or("");
     if (path.empty()) continue;
     if (path.size() > kSubtreePathBytesMax) {
@@ -65,7 +82,7 @@ Result<TreeInfoReply> read_subtrees(const RecordReader& records, const TreeInfoR
     }
     path.pop_back();
     bytes += kSubtreeItemBytes + path.size();
-    reply.subtrees.push_back(subtree_of(records, directory, std::move(path)));
+    reply.subtrees.push_back(subtree_of(records, directory, std::move(path), exported.contains(directory)));
   }
   return reply;
 }
