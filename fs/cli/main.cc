@@ -69,6 +69,26 @@ void add_all_commands(CLI::App& app, Action& action, const std::vector<std::stri
   end_help_group(app, "Look up");
 }
 
+// CLI11 reads "[a,b]" as two words, and drops "[]" and "++". All are valid names, so it gets them with this suffix.
+constexpr char kLiteralMark = '\0';
+
+void strip_literal_marks(CLI::App& command) {
+  for (CLI::Option* option : command.get_options())
+    option->transform([](const std::string& word) { return word.substr(0, word.find(kLiteralMark)); });
+  for (CLI::App* below : command.get_subcommands([](CLI::App*) { return true; }))
+    strip_literal_marks(*below);
+}
+
+void keep_words_literal(CLI::App& app, std::vector<std::string>& words) {
+  bool marked = false;
+  for (std::string& word : words) {
+    if (word != "++" && !(word.starts_with('[') && word.ends_with(']'))) continue;
+    word += kLiteralMark;
+    marked = true;
+  }
+  if (marked) strip_literal_marks(app);
+}
+
 }  // namespace
 
 }  // namespace cairn
@@ -95,6 +115,7 @@ int main(int argc, char** argv) {
     arguments.erase(dashes, arguments.end());
     if (traced.empty()) return cairn::complain("trace: a command must follow '--'", cairn::kExitUsage);
   }
+  cairn::keep_words_literal(app, arguments);
   std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());  // as CLI11 takes a vector
   int status = cairn::kExitUsage;
   try {

@@ -128,6 +128,8 @@ std::string explain_usage(const CLI::App* app, const CLI::Error& error) {
     path += " " + command->get_name();
     unknown = command->remaining();
   }
+  for (std::string& word : unknown)
+    std::erase(word, '\0');  // from keep_words_literal()
   const bool missing = dynamic_cast<const CLI::RequiredError*>(&error) != nullptr;
   const bool unexpected = dynamic_cast<const CLI::ExtrasError*>(&error) != nullptr;
   const bool has_commands = !commands_of(*command).empty();

@@ -387,10 +387,21 @@ def administrators_limit_the_time(cluster):
     assert cairn_json("trash", "get", home)["trash_ms"] > 300 * 86_400_000
 
 
+def only_the_named_entries_are_deleted(cluster):
+    (mount,) = start(cluster)
+    cairn("trash", "set", mount, "1d")
+    for name in ("id", "[id]", "[]", "++"):
+        write(f"{mount}/{name}")
+        os.unlink(f"{mount}/{name}")
+        if name != "id":
+            cairn("trash", "empty", mount, name)
+        assert trash_paths(mount) == ["id"], name
+
+
 if __name__ == "__main__":
     main([a_removed_tree_comes_back, versions_of_one_path, hard_links_come_back_as_links, a_directory_that_was_just_moved_in_has_the_trash,
           a_directory_returns_as_it_was_when_its_removal_began, two_versions_of_a_database_are_not_mixed,
           journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files,
           entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size, administrators_limit_the_time,
           git_works_after_its_clean_is_undone, an_owner_restores_read_only_directories,
-          a_restore_continues_in_the_restored_directory, a_closed_directory_returns_with_its_acls])
+          a_restore_continues_in_the_restored_directory, a_closed_directory_returns_with_its_acls, only_the_named_entries_are_deleted])
