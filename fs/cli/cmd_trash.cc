@@ -199,7 +199,9 @@ Result<void> trash_restore(const TrashArguments& arguments) {
 }
 
 Result<void> trash_empty(const TrashArguments& arguments) {
-  Result<TrashSelection> selection = select_trash(arguments.filter, show_progress);
+  TrashFilter filter = arguments.filter;
+  filter.unambiguous = true;
+  Result<TrashSelection> selection = select_trash(filter, show_progress);
   if (!selection) return selection.error();
   Result<TrashPurged> purged = empty_trash(std::move(*selection));
   if (purged.failed_with(ErrorCode::kReadOnly)) {

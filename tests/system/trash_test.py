@@ -397,6 +397,14 @@ def only_the_named_entries_are_deleted(cluster):
             cairn("trash", "empty", mount, name)
         assert trash_paths(mount) == ["id"], name
 
+    build = make_directory(f"{mount}/build")
+    refused("absolute path", "trash", "empty", mount, ".", cwd=build)
+    write(f"{build}/id")
+    os.unlink(f"{build}/id")
+    refused("absolute path", "trash", "empty", mount, "id", cwd=build)
+    cairn("trash", "empty", ".", "id", cwd=build)
+    assert trash_paths(mount) == ["id"]
+
 
 if __name__ == "__main__":
     main([a_removed_tree_comes_back, versions_of_one_path, hard_links_come_back_as_links, a_directory_that_was_just_moved_in_has_the_trash,

@@ -59,7 +59,16 @@ Result<PathSet> find_typed_paths(const TrashFilter& filter, const std::filesyste
     });
     if (meant == std::end(meanings))
       return Error(ErrorCode::kNotFound, typed + " is not in the trash; 'cairn trash list' shows the paths");
-    found.insert(*path_below(base, *meant));
+    const std::string chosen = *path_below(base, *meant);
+    for (const std::filesystem::path& other : meanings) {
+      if (!filter.unambiguous || !path_below(top, other) || path_below(base, other) == chosen) continue;
+      if (std::error_code ignored;
+          has_entries(known, *path_below(base, other)) || std::filesystem::exists(other, ignored)) {
+        return Error(ErrorCode::kInvalid, fmt::format("'{}' can mean {} or {}: use an absolute path", typed,
+                                                      (base / chosen).string(), other.string()));
+      }
+    }
+    found.insert(chosen);
   }
   return found;
 }

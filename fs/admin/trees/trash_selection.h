@@ -18,6 +18,7 @@ struct TrashFilter {
   int64_t since_ns = std::numeric_limits<int64_t>::min(), before_ns = std::numeric_limits<int64_t>::max();
   bool with_older = true;         // false: without what erase_older_entries() erases, unless `ids` names it
   size_t entries_max = SIZE_MAX;  // a larger trash is refused
+  bool unambiguous = false;       // a relative path with several meanings is refused
 };
 
 struct TrashSelection {
