@@ -241,9 +241,9 @@ def a_rollback_keeps_the_settings_below(cluster):
     assert "snapshots of staff/alice" in output and "settings of later" in output, output
     assert [path for path in (outside, *others) if "7d" in cairn("trash", "get", path).replace(mount, "")] == others
     assert "no schedule" in cairn("snapshot", "schedule", f"{home}.before-s/staff/alice")
-    os.renames(f"{home}/staff", f"{home}/.restoring-s/staff")  # as after an interruption
+    os.renames(f"{home}/staff", f"{home}/.restoring-t/staff")  # as after an interrupted rollback to another snapshot
     roll_back()
-    assert "no schedule" in cairn("snapshot", "schedule", f"{home}.before-s-2/.restoring-s/staff/alice")
+    assert "no schedule" in cairn("snapshot", "schedule", f"{home}.before-s-2/.restoring-t/staff/alice")
     assert_consistent(cluster)
 
 

@@ -28,6 +28,7 @@ namespace {
 constexpr size_t kStemBytesMax = NAME_MAX - 12;  // leaves space for a number
 constexpr auto kSameOwner = static_cast<uid_t>(-1);  // a user may set the group, but not the owner
 constexpr char kRollbackLock[] = ".restoring.lock";
+constexpr char kCloneStem[] = ".restoring-";
 constexpr char kNewcomers[] = "created-during-rollback";
 
 bool name_is_taken(const std::filesystem::path& name) {
@@ -229,16 +230,12 @@ Result<void> move_clone_up(const MountedDirectory& live, const MountedDirectory&
   return names ? move_entries(clone.descriptor(), live.descriptor(), *names) : names.error();
 }
 
-std::string clone_stem_for(const std::string& snapshot) {
-  return (".restoring-" + snapshot).substr(0, kStemBytesMax);
-}
-
 // `live` is the path of `directory`. The caller holds its lock.
 Result<SnapshotRestored> replace_entries(const MountedDirectory& directory, const std::filesystem::path& live,
                                          const std::filesystem::path& source, const std::string& snapshot,
                                          const CarriedSettings& settings) {
   const int fd = directory.descriptor();
-  const std::string clone = unused_name(clone_stem_for(snapshot), {live, source});
+  const std::string clone = unused_name(kCloneStem + snapshot, {live, source});
   const std::string previous = unused_name(".before-" + snapshot, {live, source});
   // `previous` gets its name and its owner first: both need quota, which the clone may exceed.
   if (::mkdirat(fd, previous.c_str(), 0700) != 0) return errno_error(previous);
@@ -288,7 +285,7 @@ Result<SnapshotRestored> restore_directory_in_place(const std::filesystem::path&
   if (!from) return from.error();
   if (!directory) return directory.error();
   const int fd = directory->descriptor();
-  Result<CarriedSettings> settings = CarriedSettings::read(*directory, *from, clone_stem_for(snapshot));
+  Result<CarriedSettings> settings = CarriedSettings::read(*directory, *from, kCloneStem);
   if (!settings) return settings.error();
   Result<void> done = check_movable(fd, live);
   if (done) done = check_movable(from->descriptor(), source);
