@@ -121,8 +121,13 @@ std::string nothing_in_trash(const TrashSelection& selection, const TrashFilter&
     return "the trash has nothing from that time";
   Result<TreeInfoReply> settings = selection.base.settings();
   if (settings && settings->trash_ms == 0) return "the trash is empty, and turned off; 'cairn trash set' turns it on";
-  if (std::error_code ignored; std::filesystem::is_regular_file(filter.directory, ignored))
+  if (std::error_code ignored; std::filesystem::is_regular_file(filter.directory, ignored)) {
+    // Vim renames the previous version before it removes it.
+    const std::string backup = filter.directory + '~';
+    const Result<TrashSelection> saved = select_trash({.directory = backup}, show_progress);
+    if (saved && !saved->chosen.empty()) return "the trash has only an editor's backup of this file: " + backup;
     return "the trash has no version of this file: it keeps removed and replaced files, but not overwritten data";
+  }
   return "the trash is empty" + about_earlier_directory(filter.directory);
 }
 
@@ -182,6 +187,8 @@ Result<void> trash_restore(const TrashArguments& arguments) {
   print_line("restored {} and {}", counted(report->files, "file", "files"),
              counted(report->directories, "directory", "directories"));
   if (selection->older > 0) print_line("{}", about_older_entries(selection->older));
+  if (!filter.ids.empty() && std::ranges::all_of(selection->chosen, &TrashEntry::directory))
+    print_line("a directory's id does not select its files: name its path, with --before for an older version");
   if (selection->foreign_files > 0) {
     print_line("the same removal took {} of other users: only their owners or root can restore those",
                counted(selection->foreign_files, "file", "files"));

@@ -387,6 +387,16 @@ def administrators_limit_the_time(cluster):
     assert cairn_json("trash", "get", home)["trash_ms"] > 300 * 86_400_000
 
 
+def a_restore_names_what_it_has_missed(cluster):
+    (mount,) = start(cluster)
+    cairn("trash", "set", mount, "1d")
+    run(["sh", "-ec", "mkdir d; cd d; echo 1 >f; mv f f~; echo 2 >f; rm f~"], cwd=mount)  # as Vim saves
+    refused("d/f~", "trash", "restore", f"{mount}/d/f")
+    number = os.stat(f"{mount}/d").st_ino
+    shutil.rmtree(f"{mount}/d")
+    assert "name its path" in cairn("trash", "restore", mount, "--id", str(number))
+
+
 def only_the_named_entries_are_deleted(cluster):
     (mount,) = start(cluster)
     cairn("trash", "set", mount, "1d")
@@ -412,4 +422,5 @@ if __name__ == "__main__":
           journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files,
           entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size, administrators_limit_the_time,
           git_works_after_its_clean_is_undone, an_owner_restores_read_only_directories,
-          a_restore_continues_in_the_restored_directory, a_closed_directory_returns_with_its_acls, only_the_named_entries_are_deleted])
+          a_restore_continues_in_the_restored_directory, a_closed_directory_returns_with_its_acls, only_the_named_entries_are_deleted,
+          a_restore_names_what_it_has_missed])
