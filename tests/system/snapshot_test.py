@@ -258,8 +258,9 @@ def a_rollback_moves_no_export_or_mountpoint_aside(cluster):
     before = describe(mount)
     refused("mirrors of a/inner ", "snapshot", "restore", kept)
     assert_tree(mount, before)
-    cairn("snapshot", "restore", f"{kept}/a/inner")
-    os.rmdir(inner)  # its export has ended
+    write(f"{inner}/new")
+    assert f"{inner}/.before-" in cairn("snapshot", "restore", f"{kept}/a/inner")
+    run(["rm", "-r", inner])  # its export has ended
     assert "mount them again" in cairn("snapshot", "restore", kept)
 
 

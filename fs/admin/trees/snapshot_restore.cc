@@ -230,6 +230,15 @@ Result<void> move_clone_up(const MountedDirectory& live, const MountedDirectory&
   return names ? move_entries(clone.descriptor(), live.descriptor(), *names) : names.error();
 }
 
+// Whether the directory has its own export, claim or mirror. False if the user may not ask its parent.
+bool is_protected(const std::filesystem::path& directory) {
+  const Result<MountedDirectory> parent = MountedDirectory::open(directory.parent_path(), nullptr);
+  const Result<TreeInfoReply> found = parent ? parent->subtrees() : parent.error();
+  return found && std::ranges::any_of(found->subtrees, [&](const Subtree& subtree) {
+           return subtree.settings.directory && subtree.path == directory.filename().string();
+         });
+}
+
 // `live` is the path of `directory`. The caller holds its lock.
 Result<SnapshotRestored> replace_entries(const MountedDirectory& directory, const std::filesystem::path& live,
                                          const std::filesystem::path& source, const std::string& snapshot,
@@ -272,7 +281,8 @@ Result<SnapshotRestored> replace_entries(const MountedDirectory& directory, cons
         "any mounts of its subdirectories, as with --subdir or in containers: mount them again");
   // This fails at the root of a mount or of an account, or without permission. The entries then stay inside.
   const std::filesystem::path sibling = sibling_for_previous(live, snapshot);
-  const bool moved = ::renameat2(fd, previous.c_str(), AT_FDCWD, sibling.c_str(), RENAME_NOREPLACE) == 0;
+  const bool moved =
+      !is_protected(live) && ::renameat2(fd, previous.c_str(), AT_FDCWD, sibling.c_str(), RENAME_NOREPLACE) == 0;
   restored.previous = moved ? sibling : live / previous;
   return restored;
 }
