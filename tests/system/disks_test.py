@@ -3,12 +3,42 @@
 import contextlib
 import os
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
 from support.disks import Disk, disks
 
 ATTRIBUTES = ["user.one", "user.two", "user.three", "user.four"]
 LONG = b"x" * 50_000  # more than a page, so that the next write also writes the rest of its last page to the disk
+
+
+def add_directory(cluster):
+    """Gives the first chunkserver a second data directory, and returns both."""
+    config, second = os.path.join(cluster.dir, "config", "chunkserver-1.toml"), os.path.join(cluster.dir, "second")
+    with open(config) as f:
+        text = f.read()
+    first = os.path.join(cluster.dir, "chunks-1")
+    assert f'"{first}"' in text
+    with open(config, "w") as f:
+        f.write(text.replace(f'"{first}"', f'"{first}", "{second}"'))
+    os.makedirs(second)
+    return first, second
+
+
+def write_synced(path, data):
+    with open(path, "wb", buffering=0) as f:
+        f.write(data)
+        os.fsync(f.fileno())
+
+
+def damage(folder, data):
+    """Changes a bit where the data directory stores these bytes. Returns False if it does not have them."""
+    for segment in Path(folder).glob("log/*.log"):
+        if (offset := segment.read_bytes().find(data[:100])) >= 0:
+            with open(segment, "r+b", buffering=0) as f:
+                os.pwrite(f.fileno(), bytes([data[0] ^ 1]), offset)
+            return True
+    return False
 
 
 def names_outlive_a_failed_sync_and_then_a_loss_of_power(cluster):
@@ -50,14 +80,7 @@ def names_outlive_a_failed_sync_and_then_a_loss_of_power(cluster):
 
 def a_missing_disk_is_named_and_the_others_serve(cluster):
     cluster.configure({})
-    config, second = os.path.join(cluster.dir, "config", "chunkserver-1.toml"), os.path.join(cluster.dir, "second")
-    with open(config) as f:
-        text = f.read()
-    first = os.path.join(cluster.dir, "chunks-1")
-    assert f'"{first}"' in text
-    with open(config, "w") as f:
-        f.write(text.replace(f'"{first}"', f'"{first}", "{second}"'))
-    os.makedirs(second)
+    first, second = add_directory(cluster)
     cluster.up()
     mnt = cluster.mount()
     for i in range(40):
@@ -90,5 +113,18 @@ def a_missing_disk_is_named_and_the_others_serve(cluster):
     wait_for("all chunks to be healthy", lambda: cluster.status()["chunks"]["healthy"] == 40)
 
 
+def a_disk_with_a_damaged_chunk_is_drained(cluster):
+    cluster.configure({"chunkserver": {"store": {"scrub_rate": '"0"', "clean_rate": '"0"'}}})
+    folders, data = add_directory(cluster), os.urandom(300_000)
+    cluster.up()
+    mnt = cluster.mount()
+    write_synced(f"{mnt}/file", data)
+    cluster.umount(mnt)
+    damaged = wait_for("a copy", lambda: next((folder for folder in folders if damage(folder, data)), None))
+    run([CAIRN, "server", "drain", disks(cluster)[damaged]["server"], "--disk", damaged, "--master", cluster.masters()])
+    wait_for("the end of the drain", lambda: disks(cluster)[damaged]["state"] == "empty")
+
+
 if __name__ == "__main__":
-    main([a_missing_disk_is_named_and_the_others_serve, names_outlive_a_failed_sync_and_then_a_loss_of_power])
+    main([a_missing_disk_is_named_and_the_others_serve, names_outlive_a_failed_sync_and_then_a_loss_of_power,
+          a_disk_with_a_damaged_chunk_is_drained])

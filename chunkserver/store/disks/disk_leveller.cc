@@ -300,6 +300,9 @@ Task<Result<ReplicaStatus>> DiskLeveller::copy(ChunkId chunk, uint32_t from, uin
       if (data) {
         done = co_await disks_.ask(
             to, store(to).fill(chunk, status.version, data->offset, std::move(data->data), std::move(data->checksums)));
+        // A read leaves the checksums to its receiver. Only verify() reports the damage, so that repair replaces it.
+        if (done.failed_with(ErrorCode::kCorrupt))
+          (void)co_await disks_.ask(from, store(from).verify(chunk, status.version, range.offset + at, length));
       } else {
         done = data.error();
       }
