@@ -202,14 +202,14 @@ class LevelDbEnv::Writable : public leveldb::WritableFile {
       if (!named) return to_status(named.error());
     }
     Result<void> synced = patiently([&] { return file_->sync(); });
-    if (synced && is_journal() && env_.sync_closed_logs_ && file_->is_unlinked())
+    if (synced && is_journal() && env_.sync_closed_logs_ && file_->has_lost_name())
       synced = patiently([&] { return put_back(); });
     if (!synced) env_.fail(synced.error().in(name_));
     synced_ = synced.has_value();
     return status_of(synced);
   }
 
-  // Another program has removed the file, perhaps because of the name *.log. The store could never be opened again.
+  // Another program has removed or rotated the file, perhaps because of the name *.log. Later writes would be lost.
   Result<void> put_back() {
     const std::string path = env_.folder_ + "/" + name_;
     std::string content(position_, '\0');

@@ -138,10 +138,6 @@ class PosixFile final : public File {
     if (::stat(path_.c_str(), &named) != 0) return errno == ENOENT;
     return ::fstat(fd_.fd(), &own) == 0 && own.st_dev == named.st_dev && own.st_ino != named.st_ino;
   }
-  bool is_unlinked() override {
-    struct stat own{};
-    return ::fstat(fd_.fd(), &own) == 0 && own.st_nlink == 0 && has_lost_name();  // some filesystems count no links
-  }
 
  private:
   // Some disks accept multiples of 512. But what works on one disk must work on all.

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shutil
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -125,6 +126,23 @@ def a_disk_with_a_damaged_chunk_is_drained(cluster):
     wait_for("the end of the drain", lambda: disks(cluster)[damaged]["state"] == "empty")
 
 
+def synced_data_outlives_a_rotation_of_the_log_files(cluster):
+    cluster.up()
+    mnt, data = cluster.mount(), os.urandom(300_000)
+    write_synced(f"{mnt}/before", data)
+    for log in list(Path(cluster.dir).glob("chunks-*/*/*.log")):
+        shutil.copy(log, f"{log}.copy")
+        os.link(log, f"{log}.1")
+        os.rename(f"{log}.copy", log)
+    write_synced(f"{mnt}/after", data)
+    cluster.umount(mnt)
+    for number in 1, 2, 3:
+        cluster.kill(f"chunkserver-{number}")
+    cluster.up()
+    assert Path(cluster.mount(), "after").read_bytes() == data
+
+
 if __name__ == "__main__":
     main([a_missing_disk_is_named_and_the_others_serve, names_outlive_a_failed_sync_and_then_a_loss_of_power,
-          a_disk_with_a_damaged_chunk_is_drained])
+          a_disk_with_a_damaged_chunk_is_drained,
+          synced_data_outlives_a_rotation_of_the_log_files])

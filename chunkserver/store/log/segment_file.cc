@@ -190,11 +190,6 @@ bool SegmentFile::has_lost_name() {
   return file && file->has_lost_name();
 }
 
-Result<void> SegmentFile::put_back_if_unlinked() {
-  const FilePtr file = held();
-  return file && file->is_unlinked() ? put_back() : Result<void>();
-}
-
 Result<void> SegmentFile::put_back() {
   const std::scoped_lock unchanged(content_mutex_);
   if (!has_lost_name()) return {};  // another thread was faster

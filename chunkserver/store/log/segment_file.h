@@ -46,8 +46,6 @@ class SegmentFile {
   // If so, copies the open file back to its path, durably. Writes wait meanwhile. The caller must keep the store from
   // removing the segment.
   Result<void> put_back();
-  // Cheap enough for each sync; see File::is_unlinked().
-  Result<void> put_back_if_unlinked();
 
  private:
   using FilePtr = std::shared_ptr<File>;  // a read may still use a file that put_back() has replaced

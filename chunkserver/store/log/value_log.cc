@@ -167,7 +167,7 @@ Task<Result<void>> ValueLog::sync(std::vector<uint32_t> segments) {
           world_, pool_,
           [file = segment->file, &disk = world_.disk(), folder = folder_, named = segment->name_durable]() {
             Result<void> done = file->sync();
-            if (done) done = file->put_back_if_unlinked();  // a file without a name is not durable
+            if (done && file->has_lost_name()) done = file->put_back();  // a file without a name is not durable
             if (done && !named) done = disk.sync_folder(folder);
             return done;
           });
