@@ -58,6 +58,20 @@ Result<void> probe_data_folder(Disk& disk, const std::string& folder) {
   return written.failed_with(ErrorCode::kNoSpace) ? Result<void>() : written;
 }
 
+// Whether a file that the store needs has the wrong owner or mode, as after a copy by root.
+bool denies_access(Disk& disk, const std::string& folder, const std::string& home) {
+  const auto is_denied = [&disk](const std::string& path) {
+    return disk.open(path, {.read_only = !path.ends_with(".log")}).failed_with(ErrorCode::kAccess);
+  };
+  for (const std::string& below : {home + "/kv", folder + "/log"}) {
+    const Result<std::vector<std::string>> names = disk.list(below);
+    if (names.failed_with(ErrorCode::kAccess)) return true;
+    if (names && std::ranges::any_of(*names, [&](const std::string& name) { return is_denied(below + "/" + name); }))
+      return true;
+  }
+  return is_denied(folder + "/STARTS");
+}
+
 // Returns one of the directories in `left_out` that is writable again, has its index, and belongs to this cluster.
 // Its server may differ, because this one got a new id if it started with only new disks.
 // Skips copies of a store that is `in_use`: the server would refuse to start with them.
@@ -71,7 +85,8 @@ Result<std::string> returned(Disk& disk, const std::set<std::string>& left_out, 
     const auto is_writable = [&disk](const std::string& path) {
       return write_file(disk, path + "/PROBE", "is the disk there?\n").has_value();
     };
-    if (is_writable(folder) && (home == folder || is_writable(home))) return folder;
+    if (!is_writable(folder) || (home != folder && !is_writable(home))) continue;
+    if (!denies_access(disk, folder, home)) return folder;  // a useless restart would use up the day's only return
   }
   return ErrorCode::kNotFound;
 }

@@ -142,7 +142,26 @@ def synced_data_outlives_a_rotation_of_the_log_files(cluster):
     assert Path(cluster.mount(), "after").read_bytes() == data
 
 
+def a_directory_is_used_when_its_files_have_the_right_owner_again(cluster):
+    cluster.configure({})
+    _, second = add_directory(cluster)
+    cluster.up()
+    cluster.kill("chunkserver-1")
+    os.chown(f"{second}/kv/CURRENT", 1, -1)
+    probe = Path(second, "PROBE")
+    probe.unlink(missing_ok=True)
+    cluster.inside["chunkserver-1"] = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+    cluster.start("chunkserver-1")
+    for _ in range(2):
+        wait_for("the next test of the directory", probe.exists)
+        probe.unlink()
+    wait_for("the failure", lambda: disks(cluster)[second]["state"] == "failed")
+    os.chown(f"{second}/kv/CURRENT", 0, -1)
+    wait_for("the directory to be used", lambda: disks(cluster)[second]["state"] == "ok")
+
+
 if __name__ == "__main__":
     main([a_missing_disk_is_named_and_the_others_serve, names_outlive_a_failed_sync_and_then_a_loss_of_power,
           a_disk_with_a_damaged_chunk_is_drained,
-          synced_data_outlives_a_rotation_of_the_log_files])
+          synced_data_outlives_a_rotation_of_the_log_files,
+          a_directory_is_used_when_its_files_have_the_right_owner_again])
