@@ -18,6 +18,15 @@ std::string path_in(const std::string& folder) {
   return folder + "/STATE";
 }
 
+// Needs no free block or inode. The state fits into one sector, and a server also starts with a damaged one.
+Result<void> overwrite_state(Disk& disk, const std::string& folder, std::string_view bytes) {
+  const Result<std::unique_ptr<File>> file = disk.open(path_in(folder), {});
+  if (!file) return file.error();
+  Result<void> done = (*file)->write(0, std::as_bytes(std::span(bytes)));
+  if (done) done = (*file)->sync();
+  return done ? disk.sync_folder(folder) : done;  // the failed attempt may have renamed the file
+}
+
 }  // namespace
 
 std::string encode_server_state(const ServerState& state) {
@@ -77,6 +86,7 @@ Result<void> save_server_state(Disk& disk, const std::vector<std::string>& folde
   bool saved = false;
   for (const std::string& folder : folders) {
     Result<void> written = write_file(disk, path_in(folder), bytes);
+    if (written.failed_with(ErrorCode::kNoSpace) && overwrite_state(disk, folder, bytes)) written = {};
     saved = saved || written.has_value();
     if (!written) {
       log_warning("server.state_not_written", "directory={} error={}", folder, quoted(written.error().message()));

@@ -339,6 +339,9 @@ class PosixDisk final : public Disk {
     struct statfs status{};
     if (retried([&] { return ::statfs(folder.c_str(), &status); }) != 0) return errno_error("the space of " + folder);
     const auto block_bytes = static_cast<uint64_t>(status.f_frsize);
+    // A disk without free inodes is full. Other filesystems may report none, and still create files.
+    const bool counts_inodes = status.f_type == EXT4_SUPER_MAGIC || status.f_type == XFS_SUPER_MAGIC;
+    if (counts_inodes && status.f_ffree == 0) status.f_bavail = 0;
     return DiskSpace{.total_bytes = status.f_blocks * block_bytes,
                      .free_bytes = status.f_bavail * block_bytes,
                      .keeps_extents = static_cast<uint32_t>(status.f_type) == BTRFS_SUPER_MAGIC};

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import shutil
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -160,8 +161,33 @@ def a_directory_is_used_when_its_files_have_the_right_owner_again(cluster):
     wait_for("the directory to be used", lambda: disks(cluster)[second]["state"] == "ok")
 
 
+def a_disk_without_inodes_is_full_and_stays_in_use(cluster):
+    cluster.configure({})
+    folder, image = os.path.join(cluster.dir, "chunks-1"), os.path.join(cluster.folder, "image")
+    run(["mkfs.ext4", "-q", "-N", "128", image, "1G"])
+    run(["mount", "-o", "loop", image, folder])
+    cluster.disks.append(folder)
+    cluster.up()
+
+    def fill():
+        with contextlib.suppress(OSError):
+            while True:
+                tempfile.mkdtemp(dir=f"{folder}/lost+found")
+        return disks(cluster)[folder].get("free_bytes") == 0
+
+    def saved_term():
+        return Path(folder, "STATE").read_bytes()[9:17]
+
+    wait_for("the disk to count as full", fill)
+    term = saved_term()
+    cluster.kill("master")
+    cluster.start("master")
+    wait_for("the new term", lambda: saved_term() != term)
+
+
 if __name__ == "__main__":
     main([a_missing_disk_is_named_and_the_others_serve, names_outlive_a_failed_sync_and_then_a_loss_of_power,
           a_disk_with_a_damaged_chunk_is_drained,
           synced_data_outlives_a_rotation_of_the_log_files,
-          a_directory_is_used_when_its_files_have_the_right_owner_again])
+          a_directory_is_used_when_its_files_have_the_right_owner_again,
+          a_disk_without_inodes_is_full_and_stays_in_use])
