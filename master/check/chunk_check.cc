@@ -31,6 +31,19 @@ std::string data_gone(uint64_t index, ChunkId chunk) {
                      index * kChunkSizeBytes, chunk);
 }
 
+ChunkLoss loss_of_unreadable(const ChunkRecord& chunk) {
+  if (chunk.is_coded()) return ChunkLoss::kParts;
+  const bool damaged = std::ranges::count(chunk.replicas, ReplicaState::kBad, &ReplicaRecord::state) > 0;
+  return damaged ? ChunkLoss::kDamage : ChunkLoss::kCopies;
+}
+
+std::string data_lost(uint64_t index, ChunkId chunk, ChunkLoss loss) {
+  const char* fault = loss == ChunkLoss::kParts    ? "has lost too many parts"
+                      : loss == ChunkLoss::kDamage ? "has only damaged copies, but may still be readable"
+                                                   : "is on no chunkserver";
+  return fmt::format("the data from byte {} on {}: chunk {}", index * kChunkSizeBytes, fault, chunk);
+}
+
 }  // namespace
 
 // ---------------------------------------------------------------- second pass
@@ -123,10 +136,16 @@ void ChunkCheck::judge_copies(ChunkId id, const ChunkRecord& chunk) {
   const Redundancy redundancy = chunk.redundancy();
   const std::string from = "the data from byte " + std::to_string(chunk.index * kChunkSizeBytes) + " on";
   if (!redundancy.is_readable()) {
-    const char* fault = chunk.is_coded() ? " has lost too many parts: chunk " : " is on no chunkserver: chunk ";
+    const ChunkLoss loss = loss_of_unreadable(chunk);
+    // The record names only the first file, which may have other data by now.
+    if (CountedChunk* counted = objects_.chunks.find(id.value); counted && counted->is_live && chunk.shared) {
+      counted->loss = loss;
+      has_shared_losses_ = true;
+      return;
+    }
     const std::string advice = snapshot_advice(id);
     findings_.add({.what = "no-copy",
-                   .text = (advice.empty() ? "" : "in a snapshot, ") + from + fault + to_string(id) + advice,
+                   .text = (advice.empty() ? "" : "in a snapshot, ") + data_lost(chunk.index, id, loss) + advice,
                    .inode = chunk.owner});
   } else if (redundancy.is_under_minimum() && chunk.is_coded()) {
     findings_.add({.weight = Finding::Weight::kNote,
@@ -219,9 +238,11 @@ void ChunkCheck::judge_ref(std::string_view key, std::string_view value) {
     for (LooseChunk& chunk : loose->second)
       chunk.place_taken = chunk.place_taken || chunk.index == index;
   }
-  if (misplaced_.empty()) return;
+  if (misplaced_.empty() && !has_shared_losses_) return;
   ChunkRef ref;
   if (!findings_.read(key, value, ref)) return;
+  if (const CountedChunk* chunk = objects_.chunks.find(ref.chunk.value); chunk && chunk->loss != ChunkLoss::kNone)
+    findings_.add({.what = "no-copy", .text = data_lost(index, ref.chunk, chunk->loss), .inode = inode});
   auto misplaced = misplaced_.find(ref.chunk);
   ChunkRecord wanted;
   if (misplaced == misplaced_.end() || !decode(misplaced->second, wanted)) return;

@@ -56,6 +56,7 @@ class ChunkCheck {
   std::map<InodeId, std::vector<LooseChunk>> loose_;  // by file
   std::set<TwoLists::Item> expected_;  // lists that should have the chunks in doubt: kind, server or session, chunk
   std::map<ChunkId, std::string> misplaced_;  // their records name another place than the one that refers to them
+  bool has_shared_losses_ = false;            // some CountedChunk::loss is set
 };
 
 }  // namespace cairn

@@ -88,6 +88,8 @@ struct TrashedInode {
   uint64_t id = 0, due_ms = 0, parent = 0;
 };
 
+enum class ChunkLoss : uint8_t { kNone, kCopies, kParts, kDamage };
+
 struct CountedChunk {
   uint64_t id = 0;
   uint64_t where = 0;  // checksum of the places that refer to it
@@ -96,6 +98,7 @@ struct CountedChunk {
   uint32_t snapshot_slot = UINT32_MAX;  // of a snapshot that refers to it
   bool is_live = false;                 // a file outside of snapshots refers to it
   bool needs_attention = false;         // it is in the list for repair
+  ChunkLoss loss = ChunkLoss::kNone;    // set in the third pass, if each file that refers to it must be reported
 };
 
 struct LostInode {  // has no record, but other records belong to it

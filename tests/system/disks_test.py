@@ -185,9 +185,28 @@ def a_disk_without_inodes_is_full_and_stays_in_use(cluster):
     wait_for("the new term", lambda: saved_term() != term)
 
 
+def fsck_names_the_files_that_share_a_damaged_chunk(cluster):
+    cluster.up()
+    mnt, data = cluster.mount(), os.urandom(2 << 20)
+    write_synced(f"{mnt}/original", data)
+    for name in "one", "two":
+        run([CAIRN, "clone", f"{mnt}/original", f"{mnt}/{name}"])
+    write_synced(f"{mnt}/original", b"intact")
+    cluster.umount(mnt)
+    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    for number in 1, 2, 3:
+        damage(f"{cluster.dir}/chunks-{number}", data)
+    cluster.up()
+    wait_for("the scrubs", lambda: cluster.status()["chunks"]["lost"] == 1)
+    report = run([CAIRN, "fsck", "--master", cluster.masters()], check=False).stdout
+    assert sorted(line.split(":")[0] for line in report.splitlines() if line.startswith("/")) == ["/one", "/two"], report
+    assert "damaged copies" in report, report
+
+
 if __name__ == "__main__":
     main([a_missing_disk_is_named_and_the_others_serve, names_outlive_a_failed_sync_and_then_a_loss_of_power,
           a_disk_with_a_damaged_chunk_is_drained,
           synced_data_outlives_a_rotation_of_the_log_files,
           a_directory_is_used_when_its_files_have_the_right_owner_again,
-          a_disk_without_inodes_is_full_and_stays_in_use])
+          a_disk_without_inodes_is_full_and_stays_in_use,
+          fsck_names_the_files_that_share_a_damaged_chunk])
