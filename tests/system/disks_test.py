@@ -33,6 +33,12 @@ def write_synced(path, data):
         os.fsync(f.fileno())
 
 
+def use_up_inodes(folder):
+    with contextlib.suppress(OSError):
+        while True:
+            tempfile.mkdtemp(dir=folder)
+
+
 def damage(folder, data):
     """Changes a bit where the data directory stores these bytes. Returns False if it does not have them."""
     for segment in Path(folder).glob("log/*.log"):
@@ -170,9 +176,7 @@ def a_disk_without_inodes_is_full_and_stays_in_use(cluster):
     cluster.up()
 
     def fill():
-        with contextlib.suppress(OSError):
-            while True:
-                tempfile.mkdtemp(dir=f"{folder}/lost+found")
+        use_up_inodes(folder)
         return disks(cluster)[folder].get("free_bytes") == 0
 
     def saved_term():
@@ -203,10 +207,34 @@ def fsck_names_the_files_that_share_a_damaged_chunk(cluster):
     assert "damaged copies" in report, report
 
 
+def a_failed_copy_is_repeated_on_another_disk(cluster):
+    cluster.configure({})
+    first, second = add_directory(cluster)
+    run(["mount", "-t", "tmpfs", "-o", "size=2G,nr_inodes=64", "cairn-test", second])
+    cluster.disks.append(second)
+    cluster.up()
+
+    def server(command, *arguments):
+        run([CAIRN, "server", command, disks(cluster)[first]["server"], *arguments, "--master", cluster.masters()])
+
+    server("drain", "--disk", first)
+    server("maintenance", "1h")
+    mnt = cluster.mount()
+    write_synced(f"{mnt}/file", os.urandom(300_000))
+    cluster.umount(mnt)
+    use_up_inodes(second)
+    server("maintenance", "0")
+    wait_for("a copy to fail", lambda: " copy.failed " in cluster.log_text())
+    server("undrain", "--disk", first)
+    run(["mount", "-o", "remount,size=64M", second])
+    wait_for("the repair", lambda: cluster.status()["chunks"]["under_goal"] == 0)
+
+
 if __name__ == "__main__":
     main([a_missing_disk_is_named_and_the_others_serve, names_outlive_a_failed_sync_and_then_a_loss_of_power,
           a_disk_with_a_damaged_chunk_is_drained,
           synced_data_outlives_a_rotation_of_the_log_files,
           a_directory_is_used_when_its_files_have_the_right_owner_again,
           a_disk_without_inodes_is_full_and_stays_in_use,
-          fsck_names_the_files_that_share_a_damaged_chunk])
+          fsck_names_the_files_that_share_a_damaged_chunk,
+          a_failed_copy_is_repeated_on_another_disk])

@@ -380,6 +380,9 @@ Task<Result<ReplicaStatus>> StoreSet::finish_install(ChunkId chunk, uint64_t ver
 Task<Result<void>> StoreSet::abandon_install(ChunkId chunk, uint64_t version) {
   Result<void> done = co_await ask(chunk, [=](ChunkStore& store) { return store.abandon_install(chunk, version); });
   if (done.failed_with(ErrorCode::kNotFound)) co_return Result<void>{};
+  // The directory may be full, so the next attempt must choose again.
+  const Result<ReplicaStatus> left = co_await status(chunk);
+  if (left.failed_with(ErrorCode::kNotFound)) places_.forget(chunk);
   co_return done;
 }
 
