@@ -46,8 +46,6 @@ class File {
   // Whether the path by which it was opened is gone, or names another file of the same filesystem. False if that is not
   // known. Thread-safe.
   virtual bool has_lost_name() { return false; }
-  // The same, but cheaper: it may miss a file that still has another name.
-  virtual bool is_unlinked() { return has_lost_name(); }
 };
 
 struct OpenFlags {
