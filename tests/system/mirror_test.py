@@ -114,6 +114,23 @@ def the_single_steps_of_a_failback_work(cluster):
     assert_tree(b, describe(a))
 
 
+def a_failback_allows_for_a_third_site(cluster):
+    mount, = start(cluster)
+    a, b, c = make_directory(f"{mount}/a"), f"{mount}/b", f"{mount}/c"
+    pull_once(b, a)
+    pull_once(c, a)
+    cairn("mirror", "promote", "--force", b)
+    cairn("mirror", "promote", "--force", c)  # B is lost, too
+    cairn("mirror", "failback", a, *serving(c))
+    cairn("mirror", "promote", "--force", a)
+    cairn("mirror", "failback", c, *serving(a))
+    refused("Choose the site", "mirror", "pull", b, *serving(a), "--once", status=2)
+    for one, other in ((a, b), (b, a)):
+        refused("nothing shows whether", "mirror", "failback", one, *serving(other))
+    cairn("mirror", "forget", "--force", a, status_of(b)["name"])
+    refused("nothing shows whether", "mirror", "failback", a, *serving(b), "--resync")
+
+
 def streams_keep_everything_and_damaged_ones_change_no_snapshot(cluster):
     mount, = start(cluster)
     db, restored = f"{mount}/db", f"{mount}/restored"
@@ -265,6 +282,7 @@ def diff_finds_data_with_a_restored_time(cluster):
 
 if __name__ == "__main__":
     main([the_manual_leads_to_a_failover_and_back, two_services_follow_the_commands_for_an_emergency, the_single_steps_of_a_failback_work,
+          a_failback_allows_for_a_third_site,
           streams_keep_everything_and_damaged_ones_change_no_snapshot, streams_of_version_1_are_read,
           coded_files_are_mirrored_and_both_sites_notice_a_stall, the_trees_are_compared_after_a_recovery,
           a_mirror_inside_its_source_is_refused, keep_is_stored_and_a_change_is_reported, diff_finds_data_with_a_restored_time])

@@ -52,7 +52,7 @@ Result<void> check_is_former_source(const SiteInfo& info, const Standings& sites
   } else if (info.mirror && !info.mirror->demoted) {
     problem =
         fmt::format("it is a mirror with a state that {} lacks, so it may have the only copy of newer data", other);
-  } else if (!info.mirror && sites.successor() == Standings::Successor::kUnknown) {
+  } else if ((!info.mirror || sites.last_promoted() == Standings::Successor::kOwn) && sites.successor() == Standings::Successor::kUnknown) {
     problem = fmt::format("nothing shows whether this site or {} was the last to take over", other);
   }
   if (problem.empty()) return {};

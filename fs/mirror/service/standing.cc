@@ -28,15 +28,33 @@ bool has_taken_over(const Standing& site, const Standing& peer) {
   return kept != nullptr && std::ranges::find_first_of(pin->states, kept->states) != pin->states.end();
 }
 
+// With a third site, a source can itself be promoted while its mirror is away. No pin shows which promotion was later.
+bool may_be_promoted_too(const Standing& source, const Standing& mirror) {
+  const Standing::Pin* pin = pin_for(source, mirror);
+  return source.is_writable && source.has_received && (pin == nullptr || !pin->has_later_state);
+}
+
+// 0: all its snapshots are its own.
+uint64_t last_received_epoch(const Site& site, const SiteInfo& info) {
+  const auto found = std::find_if(info.states.rbegin(), info.states.rend(), [&site](const MirrorState& state) {
+    return state.id.cluster != site.fs().cluster() || state.id.epoch != state.epoch;
+  });
+  return found == info.states.rend() ? 0 : found->epoch;
+}
+
 Standing standing_of(const Site& site, const SiteInfo& info) {
+  const uint64_t received = last_received_epoch(site, info);
   Standing standing{.name = info.name,
                     .place = shortened(site.as_argument()),
                     .host = site.options().client.host.substr(0, kMaxNameBytes),
                     .is_writable = !info.mirror,
-                    .source = info.mirror ? info.mirror->source : ""};
+                    .source = info.mirror ? info.mirror->source : "",
+                    .has_received = received != 0};
   for (const MirrorPin& pin : info.pins) {
-    standing.pins.push_back(
-        {.mirror = pin.mirror, .is_of_former_source = is_of_former_source(pin), .was_recovered = pin.repaired_at != 0});
+    standing.pins.push_back({.mirror = pin.mirror,
+                             .is_of_former_source = is_of_former_source(pin),
+                             .was_recovered = pin.repaired_at != 0,
+                             .has_later_state = !pin.epochs.empty() && pin.epochs.back() > received});
     for (const uint64_t epoch : pin.epochs) {
       if (const MirrorState* state = info.with_epoch(epoch)) standing.pins.back().states.push_back(state->id);
     }
@@ -137,10 +155,16 @@ Task<Result<Standings>> exchange_standings(Site& site, Standing own, const PullO
 
 }  // namespace
 
-Standings::Successor Standings::successor() const {
+Standings::Successor Standings::last_promoted() const {
   const bool is_own = has_taken_over(own, other);
   if (is_own == has_taken_over(other, own)) return Successor::kUnknown;
   return is_own ? Successor::kOwn : Successor::kOther;
+}
+
+Standings::Successor Standings::successor() const {
+  const Successor last = last_promoted();
+  const bool doubtful = last == Successor::kOwn ? may_be_promoted_too(other, own) : may_be_promoted_too(own, other);
+  return doubtful ? Successor::kUnknown : last;
 }
 
 bool Standings::are_related() const {

@@ -14,6 +14,8 @@ struct Standings {
 
   enum class Successor : uint8_t { kUnknown, kOwn, kOther };
   // The site that was promoted, and from which the other one has not pulled since.
+  Successor last_promoted() const;
+  // The same, unless the other one may have taken over from a third site since.
   Successor successor() const;
   bool are_related() const;
   bool are_both_writable() const { return own.is_writable && other.is_writable && own.name != other.name; }

@@ -70,10 +70,10 @@ static void visit(auto& io, Checked& v) {
   io(v.cursor, v.obstacle, v.again);
 }
 static void visit(auto& io, Standing::Pin& v) {
-  io(v.mirror, v.is_of_former_source, v.was_recovered, v.states);
+  io(v.mirror, v.is_of_former_source, v.was_recovered, v.states, v.has_later_state);
 }
 static void visit(auto& io, Standing& v) {
-  io(v.name, v.place, v.host, v.is_writable, v.source, v.pins, v.states, v.common, v.warns, v.changed);
+  io(v.name, v.place, v.host, v.is_writable, v.source, v.pins, v.states, v.common, v.warns, v.changed, v.has_received);
 }
 static void visit(auto& io, Idle& v) {
   io(v.is_final);

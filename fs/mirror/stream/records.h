@@ -156,6 +156,7 @@ struct Standing {
     bool is_of_former_source = false;
     bool was_recovered = false;  // or repaired, since the pin was made
     std::vector<StateId> states;
+    bool has_later_state = false;  // than all that this site has received
   };
   std::string name;         // MirrorInfoReply::name
   std::string place, host;  // for messages: the directory as an argument of commands on that host
@@ -166,6 +167,7 @@ struct Standing {
   StateId common;                       // in an answer: the newest state of the question that this site has
   bool warns = false;                   // in a question: store a warning if both are writable
   Changed changed = Changed::kUnknown;  // since `common`; only with `warns`, and in its answer
+  bool has_received = false;            // one of its snapshots shows that it is or was a mirror
 };
 
 // ---------------------------------------------------------------- a resync
