@@ -120,6 +120,7 @@ def a_failback_allows_for_a_third_site(cluster):
     pull_once(b, a)
     pull_once(c, a)
     cairn("mirror", "promote", "--force", b)
+    refused(f"{status_of(b)['name']}, may have taken over", "mirror", "failback", a, *serving(c))
     cairn("mirror", "promote", "--force", c)  # B is lost, too
     cairn("mirror", "failback", a, *serving(c))
     cairn("mirror", "promote", "--force", a)

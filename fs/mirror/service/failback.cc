@@ -12,6 +12,16 @@
 namespace cairn::mirror {
 namespace {
 
+// Another mirror of either site; empty if they have none.
+std::string third_site(const Standings& sites) {
+  for (const Standing* site : {&sites.own, &sites.other}) {
+    for (const Standing::Pin& pin : site->pins) {
+      if (pin.mirror != sites.own.name && pin.mirror != sites.other.name) return pin.mirror;
+    }
+  }
+  return {};
+}
+
 Result<void> check_other_is_source(const Standings& sites) {
   const std::string other = place_of(sites.other);
   if (sites.own.name == sites.other.name)
@@ -30,6 +40,12 @@ Result<void> check_other_is_source(const Standings& sites) {
   }
   if (!sites.are_related())
     return Error(ErrorCode::kInvalid, other + " is a mirror of another directory: check --from");
+  if (const std::string third = third_site(sites); !third.empty()) {
+    return Error(ErrorCode::kInvalid,
+                 fmt::format("{} is a mirror, but another site, such as {}, may have taken over. Check that before you "
+                             "start programs here, and use a --from that reaches the promoted site",
+                             other, third));
+  }
   return Error(ErrorCode::kInvalid,
                fmt::format("{} is a mirror, so this is the only writable site, and needs no failback. To change roles "
                            "without loss, run {}, and then {}. Only if this site has lost data that the mirror has, "
