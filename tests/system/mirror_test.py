@@ -130,6 +130,10 @@ def a_failback_allows_for_a_third_site(cluster):
         refused("nothing shows whether", "mirror", "failback", one, *serving(other))
     cairn("mirror", "forget", "--force", a, status_of(b)["name"])
     refused("nothing shows whether", "mirror", "failback", a, *serving(b), "--resync")
+    refused("is empty", "mirror", "failback", a, *serving(b), "--resync", "--force")
+    write(f"{a}/still writable")
+    cairn("mirror", "demote", b, "--to", status_of(a)["name"])
+    refused("nothing shows whether", "mirror", "failback", b, *serving(a), "--resync")
 
 
 def streams_keep_everything_and_damaged_ones_change_no_snapshot(cluster):

@@ -119,6 +119,11 @@ Task<Result<FailbackPlan>> plan_failback(Site& site, const SiteInfo* info, const
     plan.common = *common;
     Result<OwnChanges> changes = co_await changes_since(site, info, *common);
     if (changes) plan.changes = std::move(*changes);
+  } else if (sites->other.is_empty) {
+    allowed = Error(ErrorCode::kConflict,
+                    plan.source +
+                        " is empty, and has no state in common with this directory: check --from, and the data there. "
+                        "Only if it is to replace the data here, first create a file in it");
   } else if (options->resync) {
     allowed = info->check_upgraded("--resync");
   } else {

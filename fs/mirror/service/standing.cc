@@ -6,6 +6,7 @@
 
 #include "common/base/error_words.h"
 #include "common/namespace/mirror_fields.h"
+#include "fs/mirror/listing.h"
 #include "fs/mirror/service/own_changes.h"
 #include "fs/mirror/stream/stream_reader.h"
 #include "fs/mirror/stream/stream_writer.h"
@@ -110,6 +111,9 @@ Task<Result<void>> send_standing(Site& site, RecordSink& sink, Standing other) {
   const Result<SiteInfo> info = co_await site.info();
   if (!info) co_return info.error();
   Standings sites{.own = standing_of(site, *info), .other = std::move(other)};
+  const Result<Attributes> top = co_await attributes_of(site.fs(), site.directory());
+  if (!top) co_return top.error();
+  sites.own.is_empty = top->size == 0;
   sites.own.states.clear();
   sites.own.common = newest_common_state(*info, sites);
   if (sites.other.warns) sites.own.changed = co_await look_for_changes(site, info->with_id(sites.own.common));

@@ -73,7 +73,8 @@ static void visit(auto& io, Standing::Pin& v) {
   io(v.mirror, v.is_of_former_source, v.was_recovered, v.states, v.has_later_state);
 }
 static void visit(auto& io, Standing& v) {
-  io(v.name, v.place, v.host, v.is_writable, v.source, v.pins, v.states, v.common, v.warns, v.changed, v.has_received);
+  io(v.name, v.place, v.host, v.is_writable, v.source, v.pins, v.states, v.common, v.warns, v.changed, v.has_received,
+     v.is_empty);
 }
 static void visit(auto& io, Idle& v) {
   io(v.is_final);

@@ -107,6 +107,9 @@ void Administrator::fail_back(PullingSite& site, bool is_ordinary) {
     return true;
   };
   const auto remedy = [&](const Error& error) {
+    if (PullingSite& source = *site.from; error.message().contains("first create a file in it"))
+      return source.observe(source.observer().make_node(source.top(), "any", FileType::kRegular, 0644, 0, {}))
+          .has_value();
     return remove_outside_links(site, error) || add_if_advised(error, "--force", options.force) ||
            add_if_advised(error, "--resync", options.resync);
   };
