@@ -246,6 +246,7 @@ def a_mirror_inside_its_source_is_refused(cluster):
     refused("not a symbolic link", "mirror", "pull", f"{mount}/copy", *serving(f"{mount}/db"), "--once", "--link", f"{mount}/db")
     for rules in ("8d", "all"):
         refused("20000 snapshots", "mirror", "pull", f"{mount}/copy", *serving(f"{mount}/db"), "--keep", rules, status=2)
+    refused("echoes its input", "mirror", "pull", f"{mount}/copy", "--from", "cat", "--once")
     refused("source is lost", "mirror", "promote", f"{mount}/copy", "--wait", "1s")
 
 

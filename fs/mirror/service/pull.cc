@@ -289,6 +289,8 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
                                     .report = report()});
       }
       answer.is_idle = true;
+    } else if (std::holds_alternative<Request>(*record)) {
+      done = Error(ErrorCode::kCorrupt, "the command of --from echoes its input: it must run 'cairn mirror serve'");
     } else if (resync) {
       note_progress(*record);
       done = co_await resync->put(std::move(*record));
