@@ -136,6 +136,17 @@ def a_failback_allows_for_a_third_site(cluster):
     refused("nothing shows whether", "mirror", "failback", b, *serving(a), "--resync")
 
 
+def a_stream_between_rounds_keeps_the_roles(cluster):
+    mount, = start(cluster)
+    a, b = make_directory(f"{mount}/a"), f"{mount}/b"
+    pull_once(b, a)
+    cairn("snapshot", "create", a, "disk")
+    send = f"cairn send --since {status_of(b)['state']} {a}/.snapshots/disk"
+    shell(f"{send} | cairn receive {b}")
+    cairn("mirror", "promote", "--force", b)
+    cairn("mirror", "failback", a, *serving(b))
+
+
 def streams_keep_everything_and_damaged_ones_change_no_snapshot(cluster):
     mount, = start(cluster)
     db, restored = f"{mount}/db", f"{mount}/restored"
@@ -289,6 +300,7 @@ def diff_finds_data_with_a_restored_time(cluster):
 if __name__ == "__main__":
     main([the_manual_leads_to_a_failover_and_back, two_services_follow_the_commands_for_an_emergency, the_single_steps_of_a_failback_work,
           a_failback_allows_for_a_third_site,
+          a_stream_between_rounds_keeps_the_roles,
           streams_keep_everything_and_damaged_ones_change_no_snapshot, streams_of_version_1_are_read,
           coded_files_are_mirrored_and_both_sites_notice_a_stall, the_trees_are_compared_after_a_recovery,
           a_mirror_inside_its_source_is_refused, keep_is_stored_and_a_change_is_reported, diff_finds_data_with_a_restored_time])

@@ -80,6 +80,9 @@ Task<Result<std::string>> receive_round(Site& site, StreamReader& reader, Begin 
   if (!done || !info) co_return done ? info.error() : done.error();
   // The stream has the age at which it was written, and may have been stored for years.
   begin.age_ms = std::max(begin.age_ms, info->age_ms({.current_at = std::max<int64_t>(begin.target.created, 0)}));
+  // A stored stream names no source. Without that name, `promote` would keep no state for a failback.
+  if (info->mirror && begin.source.empty() && begin.base.cluster == begin.target.cluster)
+    begin.source = info->mirror->source;
   Receiver receiver(site, *info, {.report = info->mirror.value_or(MirrorRecord()).report});
   done = co_await receiver.put(std::move(begin));
   const bool has_begun = done.has_value();
