@@ -142,6 +142,7 @@ def a_stream_between_rounds_keeps_the_roles(cluster):
     pull_once(b, a)
     cairn("snapshot", "create", a, "disk")
     send = f"cairn send --since {status_of(b)['state']} {a}/.snapshots/disk"
+    assert "has this state already" in shell(f"{send} | cairn receive {a}", check=False).stdout
     shell(f"{send} | cairn receive {b}")
     cairn("mirror", "promote", "--force", b)
     cairn("mirror", "failback", a, *serving(b))

@@ -48,6 +48,11 @@ Result<void> check_fits(const Site& site, const SiteInfo& info, const Begin& beg
   const MirrorState* base = info.base();
   if (base != nullptr && base->id == begin.target)
     return Error(ErrorCode::kExists, fmt::format("it has this state already, as the snapshot '{}'", base->name));
+  if (const MirrorState* same = info.with_id(begin.target); same != nullptr && !info.mirror) {
+    return Error(ErrorCode::kExists, fmt::format("it is not a mirror, and has this state already, as the snapshot "
+                                                 "'{}'. Check the directory, or see 'cairn snapshot restore --help'",
+                                                 same->name));
+  }
   if (begin.base == (base != nullptr ? base->id : StateId())) return {};
   if (const MirrorState* same = info.with_id(begin.target); same != nullptr && base != nullptr) {
     return Error(ErrorCode::kExists, fmt::format("it has this state already, as the snapshot '{}'. Continue with the "
