@@ -148,6 +148,21 @@ def a_stream_between_rounds_keeps_the_roles(cluster):
     cairn("mirror", "failback", a, *serving(b))
 
 
+def the_end_of_a_chain_undoes_its_promotion(cluster):
+    mount, = start(cluster)
+    a, b, c = make_directory(f"{mount}/a"), f"{mount}/b", f"{mount}/c"
+    pull_once(b, a)
+    pull_once(c, b)
+    refused("may have taken over", "mirror", "failback", a, *serving(c), "--force")
+    cairn("mirror", "promote", "--force", c)
+    write(f"{c}/drill")
+    write(f"{a}/production")
+    pull_once(b, a)
+    refused("which may be in use", "mirror", "failback", c, *serving(b))
+    cairn("mirror", "failback", c, *serving(b), "--force")
+    assert_tree(c, describe(a))
+
+
 def streams_keep_everything_and_damaged_ones_change_no_snapshot(cluster):
     mount, = start(cluster)
     db, restored = f"{mount}/db", f"{mount}/restored"
@@ -302,6 +317,7 @@ if __name__ == "__main__":
     main([the_manual_leads_to_a_failover_and_back, two_services_follow_the_commands_for_an_emergency, the_single_steps_of_a_failback_work,
           a_failback_allows_for_a_third_site,
           a_stream_between_rounds_keeps_the_roles,
+          the_end_of_a_chain_undoes_its_promotion,
           streams_keep_everything_and_damaged_ones_change_no_snapshot, streams_of_version_1_are_read,
           coded_files_are_mirrored_and_both_sites_notice_a_stall, the_trees_are_compared_after_a_recovery,
           a_mirror_inside_its_source_is_refused, keep_is_stored_and_a_change_is_reported, diff_finds_data_with_a_restored_time])

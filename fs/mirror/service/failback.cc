@@ -22,11 +22,25 @@ std::string third_site(const Standings& sites) {
   return {};
 }
 
-Result<void> check_other_is_source(const Standings& sites) {
+// The other site is a mirror, but neither of this site nor of one of its mirrors.
+bool other_follows_third_site(const Standings& sites) {
+  const std::string& source = sites.other.source;
+  return !source.empty() && source != sites.own.name &&
+         std::ranges::count(sites.own.pins, source, &Standing::Pin::mirror) == 0;
+}
+
+Result<void> check_other_is_source(const Standings& sites, bool force) {
   const std::string other = place_of(sites.other);
   if (sites.own.name == sites.other.name)
     return Error(ErrorCode::kInvalid, "--from leads to this directory itself, and must lead to the other site");
   if (sites.other.is_writable) return {};
+  if (sites.own.has_received && sites.are_related() && other_follows_third_site(sites)) {
+    if (force) return {};
+    return Error(ErrorCode::kPermission,
+                 fmt::format("{} is a mirror of {}, which may be in use. Check that before you start programs here. "
+                             "Only if its data is to replace the data here, add --force",
+                             other, sites.other.source));
+  }
   if (sites.successor() == Standings::Successor::kOther && sites.other.source != sites.own.name) {
     return Error(ErrorCode::kInvalid, fmt::format("{} has taken over, but was demoted before this failback. Unless a "
                                                   "third site has taken over from it, run {}, and repeat the failback",
@@ -68,7 +82,8 @@ Result<void> check_is_former_source(const SiteInfo& info, const Standings& sites
   } else if (info.mirror && !info.mirror->demoted) {
     problem =
         fmt::format("it is a mirror with a state that {} lacks, so it may have the only copy of newer data", other);
-  } else if ((!info.mirror || sites.last_promoted() == Standings::Successor::kOwn) && sites.successor() == Standings::Successor::kUnknown) {
+  } else if ((!info.mirror || sites.last_promoted() == Standings::Successor::kOwn) &&
+             sites.successor() == Standings::Successor::kUnknown) {
     problem = fmt::format("nothing shows whether this site or {} was the last to take over", other);
   }
   if (problem.empty()) return {};
@@ -104,7 +119,7 @@ Task<Result<std::vector<DirectorySettings>>> preview_settings(Site& site, const 
 Task<Result<FailbackPlan>> plan_failback(Site& site, const SiteInfo* info, const PullOptions* pull,
                                          const FailbackOptions* options) {
   const Result<Standings> sites = co_await ask_other_site(site, info, pull);
-  Result<void> allowed = sites ? check_other_is_source(*sites) : sites.error();
+  Result<void> allowed = sites ? check_other_is_source(*sites, options->force) : sites.error();
   if (!allowed) co_return allowed.error();
   FailbackPlan plan{.source = place_of(sites->other),
                     .source_name = sites->other.name,
