@@ -123,9 +123,12 @@ def a_failback_allows_for_a_third_site(cluster):
     refused(f"{status_of(b)['name']}, may have taken over", "mirror", "failback", a, *serving(c))
     cairn("mirror", "promote", "--force", c)  # B is lost, too
     cairn("mirror", "failback", a, *serving(c))
+    pull_once(a, c, "--keep", "1d")  # the service stores rules, too
     cairn("mirror", "promote", "--force", a)
     cairn("mirror", "failback", c, *serving(a))
     refused("Choose the site", "mirror", "pull", b, *serving(a), "--once", status=2)
+    for name in os.listdir(f"{a}/.snapshots"):
+        attempt("snapshot", "delete", a, name)
     for one, other in ((a, b), (b, a)):
         refused("nothing shows whether", "mirror", "failback", one, *serving(other))
     cairn("mirror", "forget", "--force", a, status_of(b)["name"])

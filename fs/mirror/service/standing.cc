@@ -43,6 +43,14 @@ uint64_t last_received_epoch(const Site& site, const SiteInfo& info) {
   return found == info.states.rend() ? 0 : found->epoch;
 }
 
+// If the received states were deleted, a younger pin may be the only trace of a promotion.
+bool has_later_state(const SiteInfo& info, const MirrorPin& pin, uint64_t received) {
+  const MirrorState* newest = pin.epochs.empty() ? nullptr : info.with_epoch(pin.epochs.back());
+  if (newest == nullptr) return false;
+  if (received != 0) return newest->epoch > received;
+  return std::ranges::none_of(info.pins, [newest](const MirrorPin& one) { return one.since > newest->current_at; });
+}
+
 Standing standing_of(const Site& site, const SiteInfo& info) {
   const uint64_t received = last_received_epoch(site, info);
   Standing standing{.name = info.name,
@@ -50,12 +58,12 @@ Standing standing_of(const Site& site, const SiteInfo& info) {
                     .host = site.options().client.host.substr(0, kMaxNameBytes),
                     .is_writable = !info.mirror,
                     .source = info.mirror ? info.mirror->source : "",
-                    .has_received = received != 0};
+                    .has_received = received != 0 || info.keep.has_value()};
   for (const MirrorPin& pin : info.pins) {
     standing.pins.push_back({.mirror = pin.mirror,
                              .is_of_former_source = is_of_former_source(pin),
                              .was_recovered = pin.repaired_at != 0,
-                             .has_later_state = !pin.epochs.empty() && pin.epochs.back() > received});
+                             .has_later_state = has_later_state(info, pin, received)});
     for (const uint64_t epoch : pin.epochs) {
       if (const MirrorState* state = info.with_epoch(epoch)) standing.pins.back().states.push_back(state->id);
     }

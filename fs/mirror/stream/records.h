@@ -167,7 +167,7 @@ struct Standing {
   StateId common;                       // in an answer: the newest state of the question that this site has
   bool warns = false;                   // in a question: store a warning if both are writable
   Changed changed = Changed::kUnknown;  // since `common`; only with `warns`, and in its answer
-  bool has_received = false;            // one of its snapshots shows that it is or was a mirror
+  bool has_received = false;            // it is or was a mirror
   bool is_empty = false;                // only in an answer
 };
 
