@@ -4,6 +4,7 @@
 #include <string>
 
 #include "common/base/units.h"
+#include "master/namespace/mirror/mirror_states.h"
 
 namespace cairn {
 
@@ -66,6 +67,11 @@ Result<void> MetaDecisions::room_for_inode(const MutateRequest& request) const {
   // The request may be a repetition, and the inode may exist already.
   Result<SessionRecord> session = core_.machine().session(request.session);
   if (session && request.sequence <= session->highest_sequence) return {};
+  // A failover must be able to undo the round that has reached the limit. A revert frees most inodes only at its end.
+  const auto reverts = [&](const RecordReader& records) -> Result<bool> {
+    return is_reverting(records, request.session, *session);
+  };
+  if (session && core_.machine().read(ReadMode::kMemoryOnly, reverts).value_or(false)) return {};
   return Error(ErrorCode::kNoSpace,
                "the cluster has " + std::to_string(inodes_max_) + " inodes, the maximum (limits.inodes)");
 }

@@ -151,6 +151,21 @@ def a_stream_between_rounds_keeps_the_roles(cluster):
     cairn("mirror", "failback", a, *serving(b))
 
 
+def the_limit_of_inodes_stops_no_failover(cluster):
+    cluster.configure({"master": {"limits": {"inodes": 15}}})
+    mount, = start(cluster)
+    a, b = make_directory(f"{mount}/a"), f"{mount}/b"
+    write(f"{a}/old")
+    pull_once(b, a)
+    before = describe(b)
+    os.unlink(f"{a}/old")
+    for i in range(8):
+        make_directory(f"{a}/new/{i}")
+    refused("limits.inodes", "mirror", "pull", b, *serving(a), "--once")
+    cairn("mirror", "promote", "--force", b)
+    assert_tree(b, before)
+
+
 def the_end_of_a_chain_undoes_its_promotion(cluster):
     mount, = start(cluster)
     a, b, c = make_directory(f"{mount}/a"), f"{mount}/b", f"{mount}/c"
@@ -320,6 +335,7 @@ if __name__ == "__main__":
     main([the_manual_leads_to_a_failover_and_back, two_services_follow_the_commands_for_an_emergency, the_single_steps_of_a_failback_work,
           a_failback_allows_for_a_third_site,
           a_stream_between_rounds_keeps_the_roles,
+          the_limit_of_inodes_stops_no_failover,
           the_end_of_a_chain_undoes_its_promotion,
           streams_keep_everything_and_damaged_ones_change_no_snapshot, streams_of_version_1_are_read,
           coded_files_are_mirrored_and_both_sites_notice_a_stall, the_trees_are_compared_after_a_recovery,
