@@ -244,7 +244,9 @@ Task<Result<OpenChunkReply>> Chunks::open_for_writing(OpenChunkRequest request) 
   const WriterWaits::Work work(parts_->room.writer_waits, request.session);
   for (int attempt = 0;; ++attempt) {
     Result<OpenChunkReply> reply = co_await try_open(request, &open);
-    if (!reply && lacks_room_for_copies(reply.error()) && parts_->new_chunks.room_comes()) {
+    if (!reply && lacks_room_for_copies(reply.error())) {
+      const bool comes = co_await parts_->new_chunks.room_comes_for(request.inode, request.index);
+      if (!comes) co_return reply;
       parts_->room.writer_waits.note(request.session);
       co_return room_is_being_freed();
     }

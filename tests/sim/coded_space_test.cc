@@ -49,6 +49,13 @@ class CodedSpace : public CodedTest {
     files_.erase(name);
     pass(5s);
   }
+  // Returns when the leader misses the server.
+  void restart_slowly(size_t server) {
+    pass(1min);  // all servers report their space first
+    cluster().server(server).crash(Crash::kProcess);
+    pass(3100ms);
+    cluster().simulator().after(8s, [this, server] { cluster().start_server(server); });
+  }
   uint64_t free_in_df() {
     return on_mount<StatFsReply>([](FS& fs) { return fs.stat_fs(kRootInode); }).value().free_bytes;
   }
@@ -189,9 +196,30 @@ TEST_F(CodedSpace, TheTrashStaysWhileAServerWithSpaceForACloneIsDown) {
   fill_disk(0, 0);
   cluster().server(1).crash(Crash::kProcess);
   pass(5s);
-  EXPECT_TRUE(write("f", 0, "new").failed_with(ErrorCode::kNoSpace));
+  cluster().simulator().after(20s, [this] { cluster().start_server(1); });  // just before it is out
+  EXPECT_TRUE(write("f", 0, "new"));
   pass(10s);
   EXPECT_EQ(machine().counters().trees.trash_entries, 1U);
+}
+
+TEST_F(CodedSpace, TheTrashStaysWhileTheOnlyServerThatACodedChunkNeedsRestarts) {
+  ASSERT_TRUE(user().set_goal({.inode = files_.at("f").inode, .goal = 1}));
+  ASSERT_NO_FATAL_FAILURE(code_all());
+  make("rubbish", 100);
+  move_to_trash("rubbish");
+  fill_disk(0, 0);
+  fill_disk(2, 0);
+  restart_slowly(1);
+  EXPECT_TRUE(write("f", 0, "new"));
+  EXPECT_EQ(machine().counters().trees.trash_entries, 1U);
+}
+
+TEST_F(CodedSpace, AWriterOfAChunkInASnapshotWaitsForTheRestartOfAServerWithSpace) {
+  take_snapshot();
+  fill_disks(10 * kMiB);
+  fill_disk(0, 0);
+  restart_slowly(1);
+  EXPECT_TRUE(write("f", 0, "new"));
 }
 
 TEST_F(CodedSpace, AWriterOfAChunkInASnapshotDoesNotWaitInVain) {

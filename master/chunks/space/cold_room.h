@@ -2,11 +2,8 @@
 // of its own: purging the trash helps with this kNoSpace, but not with that of the masters' log.
 #pragma once
 
-#include <algorithm>
-
 #include "common/base/error_detail.h"
 #include "master/namespace/records.h"
-#include "master/placement/cluster_view.h"
 
 namespace cairn {
 
@@ -21,11 +18,6 @@ inline bool lacks_room_for_copies(const Error& error) {
 // The cold goal has left fewer copies than a writer needs, although none of them is down.
 inline bool is_too_cold_to_write(const ChunkRecord& chunk, size_t usable_copies) {
   return chunk.goal_now().copies() < chunk.min_copies && usable_copies == chunk.replicas.size();
-}
-// `not_chosen`: from choose_servers(). False while a server is down that may return with free space.
-inline bool only_space_helps(const Error& not_chosen, const ClusterView& view) {
-  const auto may_return = [](const ServerView& one) { return !one.is_alive() && one.health != ServerHealth::kDead; };
-  return not_chosen.code == ErrorCode::kNoSpace && std::ranges::none_of(view.servers(), may_return);
 }
 
 }  // namespace cairn

@@ -15,17 +15,6 @@ constexpr Duration kPlaceWait = std::chrono::seconds(3);
 constexpr Duration kPlacePause = std::chrono::milliseconds(200);
 constexpr Duration kRefusalRemembered = std::chrono::minutes(10);  // long enough for an alert
 
-// Whether writers have enough servers with space once those return that are in maintenance, or down but not out.
-bool is_room_only_away(const ChunkRoom& room, uint8_t min_copies) {
-  const ClusterView view = room.servers.view();
-  size_t up = 0, away = 0;
-  for (const ServerView& server : view.servers()) {
-    const bool unknown = !server.is_alive() && server.total_bytes == 0;  // to a new leader
-    if (server.is_in_layout() && (unknown || has_room(server, {}))) ++(server.takes_chunks() ? up : away);
-  }
-  return away > 0 && up + away >= room.least_copies(min_copies);
-}
-
 uint8_t min_copies_of(const GrantChunksOp& op, const ClusterRecord& cluster) {
   const Goal goal = op.goal.is_set() ? op.goal : cluster.default_goal;
   return std::min(goal.copies(), op.min_copies != 0 ? op.min_copies : cluster.default_min_copies);
@@ -59,14 +48,27 @@ Task<Result<void>> NewChunks::place(GrantChunksOp& op) {
 }
 
 bool NewChunks::room_comes(uint8_t min_copies) {
+  return room_comes(SpaceNeed{.servers = std::max<size_t>(room_.least_copies(min_copies), 1)});
+}
+
+Task<bool> NewChunks::room_comes_for(InodeId inode, uint64_t index) {
+  auto ask = [inode, index](Machine& machine, ReadMode mode) { return machine.layout(inode, index, 1, mode); };
+  const Result<std::vector<FileChunk>> layout = co_await room_.core.read(ask);
+  if (!layout || layout->empty() || layout->front().index != index) co_return true;  // the next attempt finds out why
+  co_return room_comes(need_for_writing(layout->front().chunk));
+}
+
+// If the space is here, the reports are late, or only the disks with the writer's chunk are full. Neither justifies
+// purging the trash.
+bool NewChunks::room_comes(const SpaceNeed& need) {
   const TimePoint now = room_.now();
   room_.need.asked(now);
-  if (min_copies == 0) min_copies = room_.core.machine().cluster().default_min_copies;
-  const bool away = is_room_only_away(room_, min_copies);
-  if (!away) lacked_at_ = now;
+  const SpaceFound found = find_space(room_.servers, need);
+  if (found == SpaceFound::kNowhere) lacked_at_ = now;
   if (room_.need.in_vain(now)) return false;
-  const bool has_trash = room_.core.machine().counters().trees.trash_stored_bytes > 0;  // which is now purged
-  return away || has_trash || room_.servers.expects_space() || balancer_.frees_room() || garbage_.frees_room();
+  if (found == SpaceFound::kAway) return true;
+  const bool has_trash = room_.core.machine().counters().trees.trash_stored_bytes > 0;  // which can be purged
+  return has_trash || room_.servers.expects_space() || balancer_.frees_room() || garbage_.frees_room();
 }
 
 Task<void> NewChunks::pause() {

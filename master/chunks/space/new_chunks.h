@@ -10,6 +10,7 @@
 #include "master/chunks/chunk_room.h"
 #include "master/chunks/garbage.h"
 #include "master/chunks/repair/balancer.h"
+#include "master/chunks/space/space_need.h"
 
 namespace cairn {
 
@@ -21,8 +22,10 @@ class NewChunks {
   // See Chunks::place().
   Task<Result<void>> place(GrantChunksOp& op);
   // Call this when a writer finds no space. True if some is being freed, or may return with a chunkserver: the writer
-  // should try again after pause(). `min_copies`: the writer's; 0: the cluster's default.
-  bool room_comes(uint8_t min_copies = 0);
+  // should try again after pause(). `min_copies`: the writer's.
+  bool room_comes(uint8_t min_copies);
+  // The same after no_room_for_copies(), for this chunk of a file.
+  Task<bool> room_comes_for(InodeId inode, uint64_t index);
   // When a writer last lacked space that the return of a chunkserver would not provide.
   TimePoint lacked_at() const { return lacked_at_; }
   Task<void> pause();
@@ -30,6 +33,7 @@ class NewChunks {
   uint8_t unmet_min_copies() const;
 
  private:
+  bool room_comes(const SpaceNeed& need);
   // Uses only servers that have `room_bytes` free.
   Result<void> place_now(GrantChunksOp& op, uint64_t room_bytes);
 

@@ -7,6 +7,7 @@
 #include "common/base/units.h"
 #include "master/chunks/compare/sequences.h"
 #include "master/chunks/space/cold_room.h"
+#include "master/chunks/space/space_need.h"
 #include "master/namespace/trees/history.h"
 #include "master/placement/choose.h"
 
@@ -194,7 +195,7 @@ Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkR
   if (chosen) return chosen;
   // As for a new chunk: if only few servers have free space, there are only few copies.
   if (copies >= record.min_copies) return std::vector<ServerId>();
-  if (cold && only_space_helps(chosen.error(), room_.servers.view())) return no_room_for_copies();
+  if (cold && only_space_helps(chosen.error(), room_.servers, record)) return no_room_for_copies();
   if (full) return Error(ErrorCode::kNoSpace, "no other chunkserver has free space for chunk " + to_string(chunk));
   // Not kNoSpace, even if the others are full: servers that are down may return, and the writer still has its data.
   return Error(ErrorCode::kTooFewReplicas, "chunk " + to_string(chunk) + ": " + chosen.error().message());

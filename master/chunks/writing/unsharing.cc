@@ -6,6 +6,7 @@
 #include "common/namespace/snapshot_inodes.h"
 #include "master/chunks/compare/sequences.h"
 #include "master/chunks/space/cold_room.h"
+#include "master/chunks/space/space_need.h"
 #include "master/namespace/chunk_table.h"
 #include "master/placement/choose.h"
 
@@ -13,7 +14,6 @@ namespace cairn {
 
 namespace {
 constexpr int kAttemptsMax = 5;  // the chunk of the file was changed meanwhile
-constexpr uint64_t kCloneRoomBytes = 128 * kKiB;  // a clone shares all blocks except the few in the index
 
 std::vector<ServerId> live_holders(const ServerTable& servers, const ChunkRecord& chunk) {
   std::vector<ServerId> holders;
@@ -23,18 +23,10 @@ std::vector<ServerId> live_holders(const ServerTable& servers, const ChunkRecord
   return holders;
 }
 
-// Whether enough holders are up, but too few servers report space for a clone, or for a copy to clone. The trash is
-// then purged. So servers that are only away count, and promised space, which is an estimate, counts as free.
+// Whether enough holders are up, but too few servers have space for a clone, or for a copy to clone.
 bool is_too_full_to_clone(const ServerTable& servers, const ChunkRecord& chunk, size_t wanted) {
-  const auto has_space = [&](ServerId id) {
-    const LiveServer& server = *servers.find(id);
-    const bool holds = is_current_on(chunk, id);
-    if (servers.health(server) == ServerHealth::kDead || (server.draining && !holds)) return false;
-    const bool unknown = !servers.alive(id) && server.space.total_bytes == 0;  // to a new leader
-    return unknown || server.space.free_bytes >= (holds ? kCloneRoomBytes : chunk.allocated_bytes + kLeastRoomBytes);
-  };
   return live_holders(servers, chunk).size() >= wanted &&
-         std::cmp_less(std::ranges::count_if(servers.ids(), has_space), wanted);
+         find_space(servers, need_for_writing(chunk)) != SpaceFound::kHere;
 }
 }  // namespace
 
@@ -116,7 +108,7 @@ Task<Result<void>> Unsharing::clone_elsewhere(size_t missing, std::shared_ptr<Co
   const bool cold = is_too_cold_to_write(part.chunk, sources.size());
   Result<std::vector<ServerId>> chosen =
       choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
-  if (!chosen && cold && only_space_helps(chosen.error(), room_.servers.view())) co_return no_room_for_copies();
+  if (!chosen && cold && only_space_helps(chosen.error(), room_.servers, part.chunk)) co_return no_room_for_copies();
   if (!chosen)
     co_return Error(ErrorCode::kTooFewReplicas,
                     "copying chunk " + to_string(part.id) + ": " + chosen.error().message());
