@@ -208,8 +208,10 @@ Task<std::pair<uint64_t, uint64_t>> Chunks::space(Goal goal, uint8_t min_copies)
   const size_t needed = std::clamp<uint8_t>(room.least_copies(min_copies), 1, std::max<uint8_t>(goal.copies(), 1));
   const auto is_silent = [&room](ServerId id) { return !room.servers.alive(id) && !room.servers.gone(id); };
   const TimePoint until = room.now() + std::chrono::milliseconds(room.options.server_gone_ms);
-  while (room.now() < until && room.servers.alive_count() < needed &&
-         std::ranges::any_of(room.servers.ids(), is_silent))
+  const auto lacks_servers = [&] {
+    return room.servers.alive_count() < needed || find_space(room.servers, {.servers = needed}) == SpaceFound::kAway;
+  };
+  while (room.now() < until && std::ranges::any_of(room.servers.ids(), is_silent) && lacks_servers())
     (void)co_await room.work.wait_until(room.clock(), room.now() + kSilencePause);
   co_return overview().space(goal, min_copies);
 }

@@ -39,7 +39,7 @@ class Chunks {
   // election. Call it before deciding anything without them.
   Task<void> wait_for_servers();
   // Overview::space() for `df` and fallocate. That counts only live servers, and programs give up after ENOSPC. So if
-  // too few servers are alive for `min_copies`, this waits for the silent ones, for as long as a restart may take.
+  // fewer than `min_copies` of them have space, this waits for the silent ones, for as long as a restart may take.
   Task<std::pair<uint64_t, uint64_t>> space(Goal goal, uint8_t min_copies);
   // Chooses servers for up to `op.placements.size()` chunks, and fills in goal and min_copies if they are 0. If the
   // servers are full and space is being freed, waits up to 3 s, and then fails with room_is_being_freed()

@@ -222,6 +222,12 @@ TEST_F(CodedSpace, AWriterOfAChunkInASnapshotWaitsForTheRestartOfAServerWithSpac
   EXPECT_TRUE(write("f", 0, "new"));
 }
 
+TEST_F(CodedSpace, FreeSpaceIsReportedAfterTheRestartOfAServerWithSpace) {
+  fill_disk(0, 0);
+  restart_slowly(1);
+  EXPECT_GT(free_in_df(), kChunkSizeBytes);
+}
+
 TEST_F(CodedSpace, AWriterOfAChunkInASnapshotDoesNotWaitInVain) {
   take_snapshot();
   fill_disks(0);
