@@ -34,6 +34,15 @@ bool is_being_counted(const Machine& machine, AccountId id) {
   };
   return machine.read(ReadMode::kMemoryOnly, ask).value_or(true);
 }
+
+// Files count a shared chunk once each, and the census only once.
+uint64_t bytes_saved_by_sharing(const CounterRecord& counters, const Census& census) {
+  if (census.next != kCensusComplete) return 0;  // unknown
+  uint64_t distinct = counters.reserved_bytes;
+  for (const auto& [spread, amount] : census.amounts)
+    distinct += amount.bytes;
+  return counters.allocated_bytes - std::min(counters.allocated_bytes, distinct);
+}
 }  // namespace
 
 Trees::Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks)
@@ -230,7 +239,12 @@ Task<Result<StatFsReply>> Trees::adjust_space(StatFsRequest request, Goal goal, 
   const auto find_freed = [&trees](const RecordReader& records) -> Result<uint64_t> {
     return records.snapshots.empty() ? trees.trash_stored_bytes : 0;
   };
-  const uint64_t stored = core_.machine().read(ReadMode::kMemoryOnly, find_freed).value_or(0);
+  uint64_t stored = core_.machine().read(ReadMode::kMemoryOnly, find_freed).value_or(0);
+  // Likewise, all data that copies share may be in the trash.
+  if (stored > 0) {
+    const Goal usual = core_.machine().cluster().default_goal.at_least(goal);
+    stored -= std::min(stored, usual.stored_bytes(bytes_saved_by_sharing(counters, core_.machine().census())));
+  }
   const uint64_t trash_bytes = goal.data_bytes(stored - std::min(saved, stored / 2));
   if (trash_bytes > 0) space.free_bytes = std::min(space.total_bytes, space.free_bytes + trash_bytes);
   if (trees.limited_trees == 0) co_return space;

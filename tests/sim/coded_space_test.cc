@@ -17,6 +17,16 @@ Task<Result<void>> append_and_close(FS& fs, InodeId file) {
   co_return done;
 }
 
+Task<Result<uint64_t>> share_as(FS& fs, InodeId source, std::string name) {
+  const Result<FS::Opened> from = co_await fs.open(source, {.read = true});
+  const Result<OpenFile> to = co_await make_open_file(fs, std::move(name));
+  if (!from || !to) co_return from ? to.error() : from.error();
+  const Result<uint64_t> copied = co_await fs.copy_range(from->handle, 0, to->handle, 0, from->attributes.size, {});
+  co_await fs.release(from->handle);
+  co_await fs.release(to->handle);
+  co_return copied;
+}
+
 class CodedSpace : public CodedTest {
  protected:
   static constexpr size_t kFileBytes = 6 * kMiB;
@@ -121,6 +131,16 @@ TEST_F(CodedSpace, ACodedFileInTheTrashCountsAsFreeWithTheSizeOfItsParts) {
   const uint64_t before = free_in_df();
   move_to_trash("f");
   EXPECT_NEAR(free_in_df() - before, kFileBytes / 2, 200 * kKiB);
+}
+
+TEST_F(CodedSpace, SharedDataCountsAsFreeWhenAllItsFilesAreInTheTrash) {
+  ASSERT_TRUE(on_mount<uint64_t>([&](FS& fs) { return share_as(fs, files_.at("f").inode, "copy"); }));
+  fill_disks();
+  const uint64_t before = free_in_df();
+  move_to_trash("copy");
+  EXPECT_NEAR(free_in_df(), before, 200 * kKiB);
+  move_to_trash("f");
+  EXPECT_NEAR(free_in_df(), before + kFileBytes, 200 * kKiB);
 }
 
 TEST_F(CodedSpace, MaintenanceIsNoReasonToDeleteSnapshots) {
