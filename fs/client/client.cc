@@ -101,6 +101,7 @@ WriterShared Client::writer_dependencies() {
                 // Not for removed files. A file that the previous process has opened may have no attributes yet.
                 Inode* file = inodes.find(inode);
                 if (file && (file->attributes.nlink > 0 || file->attributes.ctime == 0)) inodes.lose_data(*file);
+                if (file && file->writer()) file->writer()->sqlite_log().lose(file->sqlite_kind);
               }};
 }
 

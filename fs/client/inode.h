@@ -18,6 +18,7 @@
 #include "common/proto/messages.h"
 #include "common/runtime/clock.h"
 #include "fs/client/state/state_memory.h"
+#include "fs/client/write/sqlite_log.h"
 
 namespace cairn {
 
@@ -170,6 +171,7 @@ struct Inode {
 
   // ---- open handles (LocalFiles)
   Counted counted = Counted::kNo;
+  SqliteLog::Kind sqlite_kind = SqliteLog::Kind::kNone;  // by the name under which it was last found
   bool close_on_its_way = false;  // a close is being reported, and the next open waits for that
   std::unique_ptr<LocalFile> file;
 

@@ -7,8 +7,9 @@ import mmap
 import os
 import random
 import shutil
+import sqlite3
 
-from local_cluster import main, wait_for
+from local_cluster import CAIRN, main, run, wait_for
 from support.filling import MIB, SETTINGS, block, check_file, drop_cache, write_file
 
 
@@ -156,6 +157,53 @@ def each_way_to_write_says_so(cluster):
     cluster.umount(mnt)
 
 
+def transfer(database, source, target):
+    """Returns whether it was committed."""
+    with contextlib.suppress(sqlite3.DatabaseError):
+        database.execute(f"UPDATE accounts SET money = money + iif(rowid = {source}, -7, 7) WHERE rowid IN ({source}, {target})")
+        return True
+    return False
+
+
+def sqlite_commits_no_half_transaction(cluster):
+    """SQLite reads back what it has not synced: its journal for a rollback, and its log for a checkpoint."""
+    cluster.configure(SETTINGS)
+    for i in (1, 2, 3):
+        cluster.give_disk(f"chunkserver-{i}", "100m")
+    cluster.up()
+    mnt = cluster.mount()
+    databases = {}
+    for journal, sync in ("delete", "full"), ("persist", "normal"), ("wal", "full"), ("wal", "normal"):
+        database = databases[f"{journal}.{sync}"] = sqlite3.connect(f"{mnt}/{journal}.{sync}", isolation_level=None)
+        database.executescript(f"PRAGMA journal_mode = {journal}; PRAGMA synchronous = {sync}; CREATE TABLE accounts(money, padding);"
+                               f"INSERT INTO accounts VALUES {', '.join(['(100, zeroblob(3000))'] * 3)}")
+    run([CAIRN, "sync", mnt])
+
+    # Chunkservers give up their preallocated space when it gets short, so this takes several rounds.
+    def fill_into_the_reserve():
+        for disk in cluster.disks:
+            with open(f"{disk}/foreign", "ab") as f:
+                os.posix_fallocate(f.fileno(), f.tell(), max(shutil.disk_usage(disk).free - 16 * MIB, 1))
+        return write_file(f"{mnt}/filler", 0, 1) == errno.ENOSPC and max(free_of_all(cluster)) == 0
+
+    wait_for("the disks to be full", fill_into_the_reserve)
+    committed = [name for name, database in databases.items() if transfer(database, 1, 2)]
+    assert set(committed) <= {"wal.normal"}, committed
+    run([CAIRN, "sync", mnt], check=False)
+    for disk in cluster.disks:
+        os.unlink(f"{disk}/foreign")
+    wait_for("the room to come back", lambda: min(free_of_all(cluster)) > 30 * MIB)
+    found = {}
+    for name, database in databases.items():
+        works = any(transfer(database, 2, 3) for _ in range(4))
+        database.close()
+        with contextlib.closing(sqlite3.connect(f"{mnt}/{name}", isolation_level=None)) as again:
+            kept = again.execute("SELECT money FROM accounts WHERE rowid = 3").fetchone() == (107,)
+            # After a lost commit, the connection may fail. If it goes on, its commits must stay.
+            found[name] = (works or name in committed, kept == works, transfer(again, 3, 1), again.execute("SELECT sum(money) FROM accounts").fetchone()[0])
+    assert found == {name: (True, True, True, 300) for name in databases}, found
+
+
 def removed_small_files_give_their_room_back(cluster, disk_size="224m", reserve="64MiB"):
     """They are stored in LevelDB, which normally frees space only when more is written, and that needs free space."""
     cluster.configure({**SETTINGS, "chunkserver": {"store": {"reserve": f'"{reserve}"'}}})
@@ -209,4 +257,5 @@ def a_full_cluster_is_written_on_when_a_server_is_added(cluster):
 
 if __name__ == "__main__":
     main([a_full_cluster_says_so_and_recovers, each_way_to_write_says_so, removed_small_files_give_their_room_back,
-          a_full_cluster_is_written_on_when_a_server_is_added], only_by_name=[removed_small_files_give_their_room_back_on_larger_disks])
+          sqlite_commits_no_half_transaction, a_full_cluster_is_written_on_when_a_server_is_added],
+         only_by_name=[removed_small_files_give_their_room_back_on_larger_disks])

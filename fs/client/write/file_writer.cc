@@ -170,6 +170,9 @@ Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer 
   if (!lock) co_return lock.error();
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
   if (errors_.any_since(began)) co_return errors_.last();  // after a loss, `offset` may be past the new end
+  // SQLite may leave its log unsynced for many transactions. Those that were written back cannot be lost any more.
+  if (inode_.sqlite_kind == SqliteLog::Kind::kLog && !uncommitted() && !sqlite_log_.has_gap()) sqlite_log_.clear();
+  if (offset && !sqlite_log_.admit_write(*offset, data.size())) co_return SqliteLog::error();
   ExclusiveLease::Writing writing(lease_);
   uint64_t at = offset.value_or(pending_.size());
   if (at + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
@@ -271,6 +274,7 @@ Task<Result<bool>> FileWriter::extend(uint64_t size) {
                         !std::ranges::all_of(pending_.reservations(), &CommitOp::Reservation::released);
   if (size < pending_.size() || (stays && reserved)) co_return false;
   pending_.grow_to(size);
+  sqlite_log_.resized(size);
   range_changed();
   if (stays) reserve({.begin = block_above(size), .end = block_below(kMaxFileSizeBytes), .released = true});
   kept_.add_range(KeptContent::kGrown, 0, size);
@@ -413,8 +417,11 @@ Task<void> FileWriter::replay_zeros(KeptContent range) {
 Task<Result<void>> FileWriter::fsync(bool data_only) {
   // Only under the lease may anything be left for later. Without it, others may write, and times would go back.
   Committer::Kind kind = data_only ? Committer::Kind::kFdatasync : Committer::Kind::kFsync;
+  const uint64_t writes = sqlite_log_.writes();
   Result<void> synced = co_await committer_.sync(pages_unseen_ ? Committer::Kind::kAll : kind);
   if (uncommitted()) write_back_.plan();  // to report the rest to the masters
+  if (synced && sqlite_log_.has_gap()) co_return SqliteLog::error();
+  if (synced) sqlite_log_.synced(writes);
   co_return synced;
 }
 
@@ -425,6 +432,11 @@ void FileWriter::time_is(FileTime time, bool known) {
   write_back_.plan();
 }
 
+bool FileWriter::closed() {
+  if (--handles_ == 0) sqlite_log_.clear();
+  return !open();
+}
+
 void FileWriter::last_close() {
   changes_.let_go_of_idle();
   if (uncommitted() || !chunks_.empty() || chunks_.has_unused()) write_back_.last_close();
@@ -432,6 +444,7 @@ void FileWriter::last_close() {
 
 void FileWriter::overlay(Attributes& attributes) const {
   if (uncommitted()) pending_.overlay(attributes, shared_.master.now());
+  attributes.size = std::max(attributes.size, sqlite_log_.size_min());
 }
 
 // ---------------------------------------------------------------- for readers
@@ -510,6 +523,7 @@ void FileWriter::retire_clean() {
 
 void FileWriter::truncated(const Attributes& attributes) {
   kept_.drop(attributes.size, UINT64_MAX);
+  sqlite_log_.resized(attributes.size);
   changes_.truncated(attributes);
   if (chunks_.has_unused()) tasks_.spawn(committer_.clean_up());
 }

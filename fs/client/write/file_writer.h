@@ -32,6 +32,7 @@
 #include "fs/client/write/outside_changes.h"
 #include "fs/client/write/pending_attributes.h"
 #include "fs/client/write/sender.h"
+#include "fs/client/write/sqlite_log.h"
 #include "fs/client/write/unsent_writes.h"
 #include "fs/client/write/write_back.h"
 #include "fs/client/write/written_chunks.h"
@@ -110,8 +111,9 @@ class FileWriter {
 
   // ---- handles open for writing
   void opened() { ++handles_; }
-  bool closed() { return --handles_ == 0; }  // true: it was the last one
+  bool closed();  // true: it was the last one
   bool open() const { return handles_ > 0; }
+  SqliteLog& sqlite_log() { return sqlite_log_; }
   // Call when the last handle that can write was closed. Begins to make everything durable, and to seal the chunks.
   void last_close();
   // Each handle returns the latest new write error once. The count increases with each new error.
@@ -225,6 +227,7 @@ class FileWriter {
   Semaphore admitted_;
   Mutex turn_;
   WriteErrors errors_;
+  SqliteLog sqlite_log_;
   uint32_t handles_ = 0;        // open for writing
   uint32_t writing_pages_ = 0;  // calls of write_pages() and decode_for_pages() in progress
   bool pages_unseen_ = false;   // some were written without the lease: other mounts may still have old ones
