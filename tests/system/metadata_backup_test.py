@@ -1,5 +1,6 @@
 """Metadata dumps: an export while the cluster is in use, and the recovery when all masters are lost."""
 
+import errno
 import json
 import os
 import shutil
@@ -17,6 +18,22 @@ def uncached_snapshot(cluster, path):
     found = snapshot(f"{mnt}/{path}")
     cluster.umount(mnt)
     return found
+
+
+def read_or_errno(file):
+    """`file` is a path or a descriptor."""
+    try:
+        with open(file, "rb", closefd=isinstance(file, str)) as f:
+            return f.read()
+    except OSError as error:
+        return error.errno
+
+
+def store(path, data, mode="wb", offset=0):
+    with open(path, mode, buffering=0) as f:
+        f.seek(offset)
+        f.write(data)
+        os.fsync(f.fileno())
 
 
 def healthy(cluster):
@@ -145,6 +162,8 @@ def mounts_live_through_several_recoveries_from_one_export(cluster, recoveries=2
     dump = os.path.join(cluster.folder, "dump")
     metadata("export", dump, "--master", cluster.masters())
     other = cluster.mount("other")
+    run([CAIRN, "snapshot", "create", mnt, "lost"])
+    in_lost_snapshot = os.open(f"{other}/.snapshots/lost/file", os.O_RDONLY)
     for attempt in range(recoveries):
         cluster.kill("master")
         shutil.rmtree(os.path.join(cluster.dir, "master"))
@@ -155,6 +174,9 @@ def mounts_live_through_several_recoveries_from_one_export(cluster, recoveries=2
             write(f"{writer}/file", f"{attempt} by {writer}")
             with open(f"{reader}/file") as f:
                 assert f.read() == f"{attempt} by {writer}", f"{reader} shows old data after recovery {attempt + 1}"
+    run([CAIRN, "snapshot", "create", mnt, "new"])
+    assert (found := read_or_errno(in_lost_snapshot)) == errno.ESTALE, found
+    os.close(in_lost_snapshot)
     for path in (mnt, other):
         cluster.umount(path)
 

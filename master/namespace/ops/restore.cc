@@ -5,6 +5,7 @@
 
 #include "common/base/units.h"
 #include "common/namespace/attribute_changes.h"
+#include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/census/census.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
@@ -167,6 +168,9 @@ Reply apply_command(Transaction& tx, const BeginRestore& begin) {
   counters.next_inode = std::max(counters.next_inode, begin.first);
   counters.next_chunk = std::max(counters.next_chunk, begin.first);
   counters.next_session = std::max(counters.next_session, begin.first);
+  // Programs may have files open in snapshots that are newer than the dump. A new snapshot in the same slot would
+  // answer for them. The distance varies, because the dump may be restored again.
+  counters.trees.last_epoch += kSnapshotSlots / 4 + begin.first % (kSnapshotSlots / 2 - 1);
   // An earlier recovery that was not accepted ends here.
   if (cluster->restore) push_work(tx, {.kind = WorkRecord::Kind::kEndSession, .session = cluster->restore->session});
   // An ended session that owns the chunks to recover. It is not cleaned up before AcceptRestore.
