@@ -232,6 +232,7 @@ struct AcceptRestore {};
 // its place there is free or has an older chunk. If the inode is unknown, it is created as /lost+found/inode-N.
 // AdoptReplicas then sets version and replicas. kStale if the file's chunk is newer. Also kStale for unknown inodes and
 // chunks with numbers below `next_inode` and `next_chunk`, the counters of the dump: they were removed before it.
+// A chunk that the file already has was written after the dump, unless `length` is 0. Never part of a log.
 struct AttachFound {
   InodeId inode;
   uint64_t index = 0;

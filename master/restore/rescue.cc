@@ -160,6 +160,7 @@ std::vector<ReplicaStatus> coded_chunks(const std::vector<Server>& servers) {
       if (!found.insert(part_number(part.chunk)).second || found.size() != layout->code().data) continue;
       ReplicaStatus& whole = chunks.emplace_back(part);
       whole.chunk = whole_of(part.chunk);
+      whole.sequence = 0;
       whole.length = layout->chunk_bytes();
       whole.allocated_bytes = static_cast<uint32_t>(layout->chunk_blocks() * kBlockSizeBytes);
     }
@@ -169,18 +170,20 @@ std::vector<ReplicaStatus> coded_chunks(const std::vector<Server>& servers) {
 
 // Lists the chunks that belong to files, each once, oldest first.
 std::vector<FoundChunk> files_chunks(const std::vector<Server>& servers) {
-  std::map<ChunkId, std::pair<uint64_t, FoundChunk>> newest;  // by version
+  std::map<ChunkId, FoundChunk> newest;
   const auto add = [&newest](const std::vector<ReplicaStatus>& chunks) {
     for (const ReplicaStatus& status : chunks) {
       if (is_kept_dump(status.inode) || !status.inode || !status.complete || is_part(status.chunk)) continue;
-      auto& [version, chunk] = newest[status.chunk];
-      if (status.version < version) continue;
-      version = status.version;
+      FoundChunk& chunk = newest[status.chunk];
+      const auto order = [](const auto& of) { return std::tuple(of.version, of.sequence, of.length); };
+      if (order(status) < order(chunk)) continue;
       chunk = {.chunk = status.chunk,
                .inode = status.inode,
                .index = status.index,
-               .length = std::max(status.length, chunk.length),
-               .allocated_bytes = status.allocated_bytes};
+               .length = status.length,
+               .allocated_bytes = status.allocated_bytes,
+               .version = status.version,
+               .sequence = status.sequence};
     }
   };
   for (const Server& server : servers)
@@ -188,12 +191,51 @@ std::vector<FoundChunk> files_chunks(const std::vector<Server>& servers) {
   add(coded_chunks(servers));
   std::vector<FoundChunk> out;
   for (auto& [id, chunk] : newest)
-    out.push_back(chunk.second);
+    out.push_back(chunk);
   return out;
 }
 
 bool has_a_name(const Result<InodeRecord>& file) {
   return file && file->attributes.nlink > 0;
+}
+
+// False if in doubt. Repair and coding change the version, too, and a decoded chunk has the sequence number 1.
+bool has_later_writes(const FoundChunk& found, const ChunkRecord& record) {
+  if (record.shared || found.version < record.version) return false;
+  if (found.version == record.version && found.sequence <= record.sequence) return false;
+  if (record.length != 0 && found.length > record.length) return true;
+  const uint64_t last = record.is_coded() ? 1 : record.sequence;
+  return last != 0 && found.sequence > last;
+}
+
+// Updates the file of a chunk that was written after the dump.
+Result<void> attach_writes(const Machine& machine, const ImportOptions::Apply& apply, const FoundChunk& found,
+                           RescueResult& result) {
+  const Result<std::vector<FileChunk>> layout = machine.layout(found.inode, found.index, 1, ReadMode::kMayBlock);
+  if (!layout || layout->empty() || layout->front().id != found.chunk) return {};
+  const FileChunk& part = layout->front();
+  // Under the recorded version, the writes may be older than the snapshot or the truncation.
+  if (found.version == part.chunk.version && (part.frozen || part.limit != UINT32_MAX)) return {};
+  const Result<Reply> reply = apply(AttachFound{.inode = found.inode,
+                                                .index = found.index,
+                                                .chunk = found.chunk,
+                                                .length = found.length,
+                                                .allocated_bytes = found.allocated_bytes});
+  if (!reply) return reply.error();
+  if (!*reply) return {};
+  result.written.push_back(found);
+  if (part.frozen && part.chunk.state == ChunkState::kSealed) result.lost_in_snapshots.push_back(found);
+  return {};
+}
+
+// The last chunk of each place that several chunks have taken in turn.
+void add_uncertain(const std::vector<FoundChunk>& attached, std::vector<FoundChunk>& uncertain) {
+  std::map<std::pair<InodeId, uint64_t>, std::vector<const FoundChunk*>> places;
+  for (const FoundChunk& chunk : attached)
+    places[{chunk.inode, chunk.index}].push_back(&chunk);
+  for (const auto& [place, chunks] : places) {
+    if (chunks.size() > 1) uncertain.push_back(*chunks.back());
+  }
 }
 
 Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is_repeated,
@@ -202,9 +244,13 @@ Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is
   for (const FoundChunk& chunk : found) {
     Result<ChunkRecord> known = machine.chunk(chunk.chunk, ReadMode::kMayBlock);
     const bool is_attached = known && known->refs > 0;
-    if (is_attached && dumped.orphans == 0) continue;
+    const bool is_written = is_attached && has_later_writes(chunk, *known);
+    if (is_attached && !is_written && dumped.orphans == 0) continue;
     const Result<InodeRecord> file = machine.inode(chunk.inode, ReadMode::kMayBlock);
     const bool named = has_a_name(file);
+    if (is_written && named) {
+      if (Result<void> done = attach_writes(machine, apply, chunk, result); !done) return done;
+    }
     if (is_attached && (named || !file)) continue;
     if (!file) not_dumped.insert(chunk.inode);
     // The earlier recovery has moved the counters past the files that it missed, so these only seem to be removed.
@@ -212,7 +258,7 @@ Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is
     Result<Reply> reply = apply(AttachFound{.inode = chunk.inode,
                                             .index = chunk.index,
                                             .chunk = chunk.chunk,
-                                            .length = chunk.length,
+                                            .length = is_attached && !is_written ? 0 : chunk.length,
                                             .allocated_bytes = chunk.allocated_bytes,
                                             .next_inode = may_be_missed ? 0 : dumped.next_inode,
                                             .next_chunk = may_be_missed ? 0 : dumped.next_chunk});
@@ -224,6 +270,8 @@ Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is
     if (!named && has_a_name(machine.inode(chunk.inode, ReadMode::kMayBlock))) lost_and_found.insert(chunk.inode);
     (lost_and_found.contains(chunk.inode) ? result.unnamed : result.attached).push_back(chunk);
   }
+  add_uncertain(result.attached, result.uncertain);
+  add_uncertain(result.unnamed, result.uncertain);
   return {};
 }
 

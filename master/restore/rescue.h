@@ -29,6 +29,7 @@ struct FoundChunk {
   InodeId inode;
   uint64_t index = 0;
   uint32_t length = 0, allocated_bytes = 0;
+  uint64_t version = 0, sequence = 0;  // of the newest replica; coded chunks have the sequence number 0
 };
 
 struct RescueResult {
@@ -38,6 +39,9 @@ struct RescueResult {
   uint64_t servers = 0, chunks = 0;  // that answered; replicas on them
   std::vector<FoundChunk> attached;  // added to files in the dump
   std::vector<FoundChunk> unnamed;   // belong to files that the dump lacks: /lost+found/inode-N
+  std::vector<FoundChunk> written;   // in the dump, but written afterwards
+  std::vector<FoundChunk> lost_in_snapshots;  // those of `written` that snapshots of the dump show
+  std::vector<FoundChunk> uncertain;          // were chosen among several newer chunks at one place of a file
   uint64_t removed_before = 0;       // chunks that were already removed when the dump was created
 };
 

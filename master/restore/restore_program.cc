@@ -53,6 +53,9 @@ void print_json(const RescueResult& rescued) {
                           {"inodes", rescued.imported.inodes},
                           {"attached", json_of(rescued.attached)},
                           {"lost_and_found", json_of(rescued.unnamed)},
+                          {"written", json_of(rescued.written)},
+                          {"lost_in_snapshots", json_of(rescued.lost_in_snapshots)},
+                          {"uncertain", json_of(rescued.uncertain)},
                           {"removed_before_the_dump", rescued.removed_before}};
   std::printf("%s\n", boost::json::serialize(out).c_str());
 }
@@ -78,12 +81,19 @@ void print_newer_data(const RescueResult& rescued) {
   }
   fmt::print("Compared with {} chunkservers and {} replicas. Data that is newer than the metadata backup:\n",
              rescued.servers, rescued.chunks);
+  print_chunks(rescued.written, "of known files were written");
   print_chunks(rescued.attached, "were added to known files, which may now be longer than they were");
   print_chunks(rescued.unnamed, "belong to files whose names, owners and modes are lost: see /lost+found");
+  if (!rescued.lost_in_snapshots.empty())
+    print_chunks(rescued.lost_in_snapshots, "are lost in deleted snapshots, which have returned: delete these again");
+  if (!rescued.uncertain.empty())
+    print_chunks(rescued.uncertain, "may not be their files' last content: compare with /lost+found/inode-N.index-*");
   std::puts(
       "These changes since the backup are lost: new or changed names, links, attributes and directories; deletions "
       "and\n"
-      "truncations (the data is back); the sizes of files that grew within a chunk; new files without data.");
+      "truncations (the data is back); new files without data; clones, also large copies by cp. A clone that was\n"
+      "written is in /lost+found, with zeros in place of the chunks that it still shared.\n"
+      "Repeat all revocations and changes of exports since the backup.");
 }
 
 Task<int> restore(RealWorld& world, Arguments arguments, std::vector<Address> servers) {

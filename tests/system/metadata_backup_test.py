@@ -300,6 +300,51 @@ def every_master_and_every_export_lost(cluster):
     cluster.umount(again)
 
 
+def a_rescue_follows_later_writes(cluster):
+    cluster.configure({"master": {"rescue": {"interval": '"1s"'}}})
+    cluster.up()
+    mnt = cluster.mount()
+    os.mkdir(f"{mnt}/dir")
+    names = ["appended", "shorter", "hole", "twice", "dir/written", "dir/same"]
+    for name in names:
+        store(f"{mnt}/{name}", b"a" * 5000)
+        os.utime(f"{mnt}/{name}", (1, 1))
+    run([CAIRN, "sync", mnt])
+    wait_for("the chunks to be sealed", lambda: healthy(cluster))
+    os.truncate(f"{mnt}/hole", 100)
+    os.truncate(f"{mnt}/hole", 5000)
+    run([CAIRN, "snapshot", "create", f"{mnt}/dir", "deleted"])
+    wait_for_dumps(cluster, mnt, 2)
+    cluster.kill("master")
+    change_interval(cluster, "1s", "0")
+    cluster.up()
+    run([CAIRN, "snapshot", "delete", f"{mnt}/dir", "deleted"])
+    store(f"{mnt}/appended", b"end", "ab")
+    store(f"{mnt}/shorter", b"new")
+    store(f"{mnt}/hole", b"filled", "r+b", 2000)
+    store(f"{mnt}/dir/written", b"later", "r+b")
+    store(f"{mnt}/twice", b"first")
+    store(f"{mnt}/twice", b"second")
+    expected = {name: read_or_errno(f"{mnt}/{name}") for name in names if name != "twice"}
+    expected |= {"dir/.snapshots/deleted/written": errno.EIO, "dir/.snapshots/deleted/same": b"a" * 5000}
+    cluster.umount(mnt)
+    cluster.kill("master")
+    shutil.rmtree(os.path.join(cluster.dir, "master"))
+
+    found = json.loads(rescue(cluster, "--json").stdout)
+    cluster.up()
+    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster))
+    mnt = cluster.mount()
+    assert not (wrong := [name for name, data in expected.items() if read_or_errno(f"{mnt}/{name}") != data]), wrong
+    assert os.stat(f"{mnt}/dir/written").st_mtime > os.stat(f"{mnt}/dir/same").st_mtime == 1
+    other, = os.listdir(f"{mnt}/lost+found")
+    assert {read_or_errno(f"{mnt}/twice"), read_or_errno(f"{mnt}/lost+found/{other}")} == {b"first", b"second"}
+    assert [len(found[kind]) for kind in ("written", "lost_in_snapshots", "uncertain")] == [3, 1, 1], found
+    run([CAIRN, "snapshot", "delete", f"{mnt}/dir", "deleted"])
+    wait_for("every chunk to be whole", lambda: healthy(cluster))
+    run([CAIRN, "fsck", "--master", cluster.masters()])
+
+
 def a_large_cluster_is_rescued_from_a_dump_and_the_log(cluster):
     cluster.configure({"master": {"rescue": {"interval": '"1s"', "dump_rate": "1"}}})
     cluster.up()
@@ -383,4 +428,5 @@ def a_chunkserver_is_lost_with_the_masters(cluster):
 if __name__ == "__main__":
     main([all_masters_lost_last_export_at_hand, a_chunkserver_is_lost_with_the_masters, mounts_live_through_several_recoveries_from_one_export,
           a_damaged_export_is_refused_and_nothing_is_made, every_master_and_every_export_lost, a_rescue_finds_what_an_import_has_missed,
+          a_rescue_follows_later_writes,
           a_large_cluster_is_rescued_from_a_dump_and_the_log], only_by_name=[mounts_live_through_five_recoveries])

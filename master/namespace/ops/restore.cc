@@ -122,6 +122,86 @@ bool name_if_never_named(Transaction& tx, InodeId id) {
   return true;
 }
 
+// The file ends with the found chunk if that reaches past its end, or replaces a chunk with which it ended.
+uint64_t size_with(const Transaction& tx, const InodeRecord& inode, const AttachFound& found) {
+  const uint64_t size = inode.attributes.size;
+  const uint64_t start = found.index * kChunkSizeBytes;
+  const std::optional<ChunkRef> ref = tx.ref(found.inode, found.index);
+  const std::optional<ChunkRecord> old = ref && alive(inode, found.index, *ref) ? tx.chunk(ref->chunk) : std::nullopt;
+  const bool ended_here = old && start + std::min(old->length, ref->limit) >= size;
+  return ended_here && found.length > 0 ? start + found.length : std::max(size, start + found.length);
+}
+
+// Snapshots that show a chunk which was written afterwards had been deleted, and their data may be gone. They get a
+// chunk without replicas, so that readers get an error instead of the later data.
+void lose_in_snapshots(Transaction& tx, const ChunkRecord& chunk, ChunkRef ref) {
+  ref.chunk = ChunkId{tx.counters().next_chunk++};
+  write_chunk(tx, ref.chunk, nullptr,
+              {.state = ChunkState::kSealed,
+               .version = kFirstVersion,
+               .highest_version = kFirstVersion,
+               .goal = chunk.goal,
+               .min_copies = chunk.min_copies,
+               .length = chunk.length,
+               .owner = chunk.owner,
+               .index = chunk.index});
+  keep_ref(tx, chunk.owner, chunk.index, ref);
+}
+
+// For a chunk of the dump that was written afterwards. `session` owns the chunks to recover.
+Reply follow_writes(Transaction& tx, const AttachFound& found, const ChunkRecord& chunk, SessionId session) {
+  std::optional<InodeRecord> inode = tx.inode(found.inode);
+  std::optional<ChunkRef> ref = tx.ref(found.inode, found.index);
+  const bool is_there = inode && ref && ref->chunk == found.chunk && alive(*inode, found.index, *ref);
+  if (!is_there || found.length == 0 || chunk.shared || chunk.version == 0)
+    return Error(ErrorCode::kStale, "chunk " + to_string(found.chunk) + " already belongs to a file");
+  Attributes& a = inode->attributes;
+  const FileBytes bytes = bytes_of(*inode);
+  if (chunk.state == ChunkState::kOpen) {
+    // The writes may be older than a truncation or a snapshot, so the ref stays as it is.
+    a.size = std::max(a.size, found.index * kChunkSizeBytes + std::min(found.length, ref->limit));
+  } else {
+    a.size = size_with(tx, *inode, found);
+    if (is_frozen(tx, found.inode, *ref)) lose_in_snapshots(tx, chunk, *ref);
+    ref->limit = UINT32_MAX;  // a writer first cuts the chunk off there
+    ref->since = current_stamp(tx);
+    allocate_ref(tx, *inode, *ref, found.allocated_bytes);
+    tx.put(keys::ref(found.inode, found.index), encode(*ref));
+    // Writes under the recorded version need a recovery, too ("Versions" 14).
+    ChunkRecord opened = chunk;
+    opened.state = ChunkState::kOpen;
+    opened.session = session;
+    if (!chunk.parts && !chunk.pending) write_chunk(tx, found.chunk, &chunk, opened);
+  }
+  count_reserved(tx, *inode, bytes);
+  touch_content(*inode, tx.context().wall_ns);
+  tx.put_inode(*inode);
+  return ReplyBody{EmptyReply{}};
+}
+
+// Makes a file of a found chunk that has lost its place to another one. It may be the newer of the two.
+bool set_aside(Transaction& tx, const ChunkRef& ref, const ChunkRecord& chunk) {
+  Result<InodeRecord> folder = lost_and_found(tx);
+  const std::string name =
+      "inode-" + to_string(chunk.owner) + ".index-" + std::to_string(chunk.index) + "." + to_string(ref.chunk);
+  if (!folder || find_entry(tx, *folder, name)) return false;
+  ChunkRecord moved = chunk;
+  moved.owner = InodeId{tx.counters().next_inode++};
+  moved.index = 0;
+  InodeRecord file = add_found(tx, *folder, name, moved.owner, FileType::kRegular);
+  ++tx.counters().inodes;
+  write_chunk(tx, ref.chunk, &chunk, moved);
+  ChunkRef own{.chunk = ref.chunk, .cold_goal = ref.cold_goal};
+  allocate_ref(tx, file, own, ref.allocated_bytes);
+  tx.put_ref(moved.owner, 0, own);
+  file.chunk_count = 1;
+  file.cold_goal = ref.cold_goal;
+  file.attributes.goal = chunk.goal;
+  file.attributes.size = chunk.length;
+  tx.put_inode(file);
+  return true;
+}
+
 // Removes the chunk at that place of the file, unless it is newer than `found`.
 Result<void> clear_place(Transaction& tx, InodeRecord& inode, uint64_t index, ChunkId found, bool was_granted) {
   const InodeId id = inode.attributes.inode;
@@ -142,7 +222,8 @@ Result<void> clear_place(Transaction& tx, InodeRecord& inode, uint64_t index, Ch
   chunk = tx.chunk(ref->chunk);  // a snapshot may just have got a reference
   if (!chunk) return {};
   if (chunk->refs == 1) {
-    forget_chunk(tx, ref->chunk, *chunk);
+    const bool is_kept = chunk->version == 0 && chunk->length > 0 && set_aside(tx, *ref, *chunk);
+    if (!is_kept) forget_chunk(tx, ref->chunk, *chunk);
   } else {
     unreference_chunk(tx, *ref);
   }
@@ -244,12 +325,13 @@ Reply apply_command(Transaction& tx, const AttachFound& found) {
   if (!found.chunk || found.chunk.value >= tx.counters().next_chunk || found.length > kChunkSizeBytes ||
       found.index >= chunks_in(kMaxFileSizeBytes))
     return Error(ErrorCode::kInvalid, "chunk " + to_string(found.chunk));
-  const uint64_t end = found.index * kChunkSizeBytes + found.length;
   std::optional<ChunkRecord> known = tx.chunk(found.chunk);
   const bool got_name = name_if_never_named(tx, found.inode);
-  if (got_name && known && known->refs > 0) return ReplyBody{EmptyReply{}};
-  if (known && known->refs > 0)
-    return Error(ErrorCode::kStale, "chunk " + to_string(found.chunk) + " already belongs to a file");
+  if (known && known->refs > 0) {
+    Reply followed = follow_writes(tx, found, *known, cluster->restore->session);
+    if (got_name) return ReplyBody{EmptyReply{}};
+    return followed;
+  }
   if (!known && found.chunk.value < found.next_chunk)
     return Error(ErrorCode::kStale, "chunk " + to_string(found.chunk) + " was removed");
   Result<InodeRecord> inode = find_inode(tx, found.inode);
@@ -258,6 +340,7 @@ Reply apply_command(Transaction& tx, const AttachFound& found) {
   Attributes& a = inode->attributes;
   if (a.type != FileType::kRegular)
     return Error(ErrorCode::kInvalid, "inode " + to_string(found.inode) + " is not a file");
+  const uint64_t size = size_with(tx, *inode, found);
   if (Result<void> cleared = clear_place(tx, *inode, found.index, found.chunk, known.has_value()); !cleared)
     return cleared.error();
   if (known) forget_chunk(tx, found.chunk, *known);  // it was only granted when the dump was made
@@ -281,7 +364,7 @@ Reply apply_command(Transaction& tx, const AttachFound& found) {
   ++inode->chunk_count;
   a.allocated_bytes += found.allocated_bytes;
   tx.counters().allocated_bytes += found.allocated_bytes;
-  a.size = std::max(a.size, end);
+  a.size = size;
   touch_content(*inode, tx.context().wall_ns);
   tx.put_inode(*inode);
   return ReplyBody{EmptyReply{}};
