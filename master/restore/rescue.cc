@@ -29,6 +29,7 @@ constexpr uint32_t kReadBytes = 1 * kMiB;
 struct Server {
   std::unique_ptr<RpcClient> client;
   ClusterId cluster;
+  ServerId id;
   std::vector<ReplicaStatus> chunks;
 };
 struct Holder {
@@ -57,6 +58,7 @@ Task<Result<void>> list_all(World& world, TaskGroup& tasks, Server& server) {
     auto page = co_await ask(world, tasks, *server.client, request);
     if (!page) co_return page.error().in("chunkserver " + to_string(server.client->address()));
     server.cluster = page->reply.cluster;
+    server.id = page->reply.server;
     last = page->reply.last;
     server.chunks.insert(server.chunks.end(), page->reply.chunks.begin(), page->reply.chunks.end());
     if (!server.chunks.empty()) request.after = server.chunks.back().chunk;
@@ -398,6 +400,9 @@ Task<Result<RescueResult>> Rescue::all() {
     import.source = RestoreSource::kRescue;
     import.more = [this](const Machine& machine, const CounterRecord& dumped, bool is_repeated,
                          const ImportOptions::Apply& apply) {
+      for (const ServerEntry& entry : machine.servers()) {
+        if (std::ranges::count(servers_, entry.id, &Server::id) == 0) result_.left_out.push_back(entry.server.address);
+      }
       return attach(machine, dumped, is_repeated, apply, files_chunks(servers_), result_);
     };
   }

@@ -35,6 +35,7 @@ struct FoundChunk {
 struct RescueResult {
   ImportResult imported;
   uint32_t dumps_passed_over = 0;    // newer ones that were incomplete
+  std::vector<std::string> left_out;  // addresses of the dump's chunkservers that were not asked
   Replayed logs;
   uint64_t servers = 0, chunks = 0;  // that answered; replicas on them
   std::vector<FoundChunk> attached;  // added to files in the dump

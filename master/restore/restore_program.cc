@@ -49,6 +49,7 @@ void print_json(const RescueResult& rescued) {
                           {"logs_applied", rescued.logs.logs},
                           {"logs_missed", rescued.logs.missed_ns != 0},
                           {"servers", rescued.servers},
+                          {"servers_left_out", boost::json::value_from(rescued.left_out)},
                           {"chunks_on_servers", rescued.chunks},
                           {"inodes", rescued.imported.inodes},
                           {"attached", json_of(rescued.attached)},
@@ -94,6 +95,12 @@ void print_newer_data(const RescueResult& rescued) {
       "truncations (the data is back); new files without data; clones, also large copies by cp. A clone that was\n"
       "written is in /lost+found, with zeros in place of the chunks that it still shared.\n"
       "Repeat all revocations and changes of exports since the backup.");
+  for (const std::string& address : rescued.left_out) {
+    fmt::print(
+        "warning: chunkserver {} was left out. Unless it is lost, do not start this master: empty its directory, and "
+        "rescue again with that --server, too.\n",
+        short_address(address));
+  }
 }
 
 Task<int> restore(RealWorld& world, Arguments arguments, std::vector<Address> servers) {

@@ -9,7 +9,7 @@ import threading
 import time
 
 from local_cluster import CAIRN, main, run, wait_for
-from support.dumps import check_of, content, dumps_kept, import_into, make_tree, metadata, rescue, restore_finished, snapshot, wait_for_dumps
+from support.dumps import addresses, check_of, content, dumps_kept, import_into, make_tree, metadata, rescue, restore_finished, snapshot, wait_for_dumps
 
 
 def uncached_snapshot(cluster, path):
@@ -388,6 +388,9 @@ def a_rescue_finds_what_an_import_has_missed(cluster):
     wait_for("a backup of the imported state", lambda: dumps_kept(cluster) > count)
     cluster.kill("master")
     shutil.rmtree(os.path.join(cluster.dir, "master"))
+    partial = run([CAIRN, "rescue", "--folder", f"{cluster.folder}/partial", "--address", cluster.masters(),
+                   "--server", addresses(cluster)["chunkserver-1"]]).stdout
+    assert partial.count("was left out") == 2, partial
     found = json.loads(rescue(cluster, "--json").stdout)
     assert [chunk["length"] for chunk in found["lost_and_found"]] == [5], found
     cluster.up()
