@@ -53,6 +53,7 @@ def all_masters_lost_last_export_at_hand(cluster):
         f.write(b"a" * 200_000)
     run([CAIRN, "sync", mnt])
     before = snapshot(f"{mnt}/tree")
+    run([CAIRN, "snapshot", "create", f"{mnt}/tree/d0", "old"])
     # A workload runs during the export: it must not be interrupted, and the dump must contain no partial changes.
     stop = threading.Event()
     made = []
@@ -131,6 +132,7 @@ def all_masters_lost_last_export_at_hand(cluster):
     cluster.kill("master")
     cluster.up()
     wait_for("every chunkserver to be heard again", lambda: check_of(cluster)["unknown_chunks"] >= found["unknown_chunks"])
+    assert any("may show later data" in w for w in cluster.status()["warnings"]), "a new leader must warn of snapshots, too"
     metadata("accept", "--master", cluster.masters())
     assert not check_of(cluster)["restored"]
     wait_for("what is of no file to be garbage", lambda: cluster.status()["chunks"]["garbage"] > 0)
@@ -428,8 +430,39 @@ def a_chunkserver_is_lost_with_the_masters(cluster):
     cluster.umount(mnt)
 
 
+def newer_data_that_returns_late_is_not_given_up_unasked(cluster):
+    cluster.up()
+    mnt = cluster.mount()
+    store(f"{mnt}/file", b"old")
+    run([CAIRN, "sync", mnt])
+    wait_for("the chunk to be sealed", lambda: healthy(cluster))
+    dump = os.path.join(cluster.folder, "dump")
+    metadata("dump", dump, "--master", cluster.masters())
+    late = [s["server"] for s in cluster.status()["servers"] if s["address"] != addresses(cluster)["chunkserver-3"]]
+    cluster.kill("chunkserver-3")
+    store(f"{mnt}/file", b"new", "r+b")
+    cluster.umount(mnt)
+    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    shutil.rmtree(os.path.join(cluster.dir, "master"))
+    import_into(cluster, dump)
+    for name in ("master", "chunkserver-3"):
+        cluster.start(name)
+    for server in late:
+        remove = [CAIRN, "server", "remove", server, "--force", "--master", cluster.masters()]
+        wait_for("the removal", lambda remove=remove: run(remove, check=False).returncode == 0)
+    wait_for("one chunkserver to be enough", lambda: restore_finished(cluster))
+    cluster.up()
+    wait_for("the newer copies to be reported", lambda: check_of(cluster)["stale_replicas"] >= 2)
+    refused = metadata("accept", "--master", cluster.masters(), check=False)
+    assert refused.returncode == 1 and "newer data" in refused.stdout, refused.stdout
+    assert any("newer data" in w for w in cluster.status()["warnings"])
+    store(f"{cluster.mount()}/file", b"given up")
+    wait_for("the acceptance", lambda: metadata("accept", "--master", cluster.masters(), check=False).returncode == 0)
+
+
 if __name__ == "__main__":
     main([all_masters_lost_last_export_at_hand, a_chunkserver_is_lost_with_the_masters, mounts_live_through_several_recoveries_from_one_export,
           a_damaged_export_is_refused_and_nothing_is_made, every_master_and_every_export_lost, a_rescue_finds_what_an_import_has_missed,
           a_rescue_follows_later_writes,
+          newer_data_that_returns_late_is_not_given_up_unasked,
           a_large_cluster_is_rescued_from_a_dump_and_the_log], only_by_name=[mounts_live_through_five_recoveries])

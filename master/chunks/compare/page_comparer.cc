@@ -56,6 +56,12 @@ bool is_late_replica(const Machine& machine, const ReplicaStatus& status, const 
   return takes_late_replica(machine.cluster(), chunk, status.version);
 }
 
+// Whether the replica has writes from before a recovery of the metadata that the copies in use lack.
+bool has_unused_writes(const Machine& machine, const ReplicaStatus& status, const ChunkRecord& chunk) {
+  if (is_part(status.chunk) || !status.complete || chunk.shared || status.sequence == chunk.sequence) return false;
+  return status.version > chunk.version && status.version < machine.cluster().version_floor;
+}
+
 // Writers change a chunk in place once its last snapshot is deleted. A recovery can bring that snapshot back.
 bool has_changed_in_snapshot(const Machine& machine, const ReplicaStatus& status, const ChunkRecord& chunk) {
   if (is_part(status.chunk) || chunk.shared || chunk.state != ChunkState::kSealed) return false;
@@ -99,6 +105,7 @@ struct PageComparer::Differences {
   std::vector<AdoptParts::Item> adopted_parts;
   std::vector<ReplicaStatus> unknown;
   std::vector<InodeId> changed_in_snapshots;
+  InodeId unused_writes;
   uint64_t stale = 0;
 };
 
@@ -122,6 +129,7 @@ bool PageComparer::Differences::take_unexpected(const Machine& machine, const Re
     adopted.push_back(adopted_item(status));
     return true;
   }
+  if (restore && restore->finished && has_unused_writes(machine, status, *whole)) unused_writes = whole->owner;
   if (restore) return (is_part(status.chunk) || whole->is_coded()) && adopt_first_part(*whole, status);
   // Writing and coding change a chunk without a new id, so only the version shows that the records are outdated.
   if (!is_newer_than_record(machine, status, *whole)) return false;
@@ -373,6 +381,7 @@ Task<Result<void>> PageComparer::compare_next(ChunkPass* pass) {
   if (!resolved) co_return resolved;
 
   pass->unknown.add(found->unknown, found->stale);
+  if (found->unused_writes) pass->unknown.newer = found->unused_writes;
   pass->chunks += found->page.held.size();
   pass->after = found->page.end;
   pass->ended = pass->after.value == UINT64_MAX;

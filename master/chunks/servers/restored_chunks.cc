@@ -10,6 +10,7 @@
 #include "common/coding/part_layout.h"
 #include "common/proto/warnings.h"
 #include "master/chunks/backup/backups.h"
+#include "master/namespace/record_reader.h"
 
 namespace cairn {
 
@@ -32,6 +33,17 @@ ReplicaStatus as_whole(ReplicaStatus status) {
   if (const std::optional<PartLayout> layout = PartLayout::from_sequence(status.sequence))
     status.length = layout->chunk_bytes();
   return status;
+}
+
+bool has_snapshot_until(const Machine& machine, int64_t wall_ns) {
+  const auto find = [wall_ns](const RecordReader& records) -> Result<bool> {
+    bool found = false;
+    records.snapshots.each([&](uint64_t, const SnapshotRecord& snapshot) {
+      found = found || (!snapshot.deleting && snapshot.created <= wall_ns);
+    });
+    return found;
+  };
+  return machine.read(ReadMode::kMemoryOnly, find).value_or(true);
 }
 
 Error not_finished() {
@@ -145,6 +157,15 @@ RestoredChunks::UnknownTotals RestoredChunks::unknown_totals() const {
   return sum;
 }
 
+std::string RestoredChunks::newer_data_text() const {
+  for (const auto& [server, held] : unknown_) {
+    if (!held.newer || room_.servers.gone(server)) continue;
+    return "chunkserver " + room_.address_of(server).address + " has returned with newer data than mounts see, as in " +
+           "inode " + to_string(held.newer) + " (to get it, stop the masters, and run 'cairn rescue')";
+  }
+  return {};
+}
+
 void RestoredChunks::add_warnings(std::vector<Warning>& warnings) const {
   std::optional<RestoreRecord> restore = room_.core.machine().restore();
   if (!restore) return;
@@ -152,10 +173,11 @@ void RestoredChunks::add_warnings(std::vector<Warning>& warnings) const {
   if (restore->source == RestoreSource::kRescue) from = "rescued from chunkservers, as of ";
   if (restore->source == RestoreSource::kMaster) from = "recovered from one master of a lost group, as of ";
   std::string text = "the metadata was " + from + when(restore->taken_ns);
-  if (!changed_in_snapshots_.empty()) {
-    text += "; deleted snapshots have returned, and may show later data, as in inode " +
-            to_string(*changed_in_snapshots_.begin());
+  if (!changed_in_snapshots_.empty() || has_snapshot_until(room_.core.machine(), restore->taken_ns)) {
+    text += "; any snapshots that were deleted since then have returned, and may show later data";
+    if (!changed_in_snapshots_.empty()) text += ", as in inode " + to_string(*changed_in_snapshots_.begin());
   }
+  if (const std::string newer = newer_data_text(); !newer.empty()) text += "; " + newer;
   if (!restore->finished) {
     text += "; file data is available when all chunkservers have reported their chunks";
     for (ServerId server : not_reported()) {
@@ -233,6 +255,16 @@ Task<Result<RestoreStatusReply>> RestoredChunks::status(RestoreStatusRequest req
 }
 
 Task<Result<EmptyReply>> RestoredChunks::accept() {
+  // Only a server's report to this leader shows whether the server has newer data.
+  const auto is_awaited = [this](ServerId server) { return !room_.servers.gone(server); };
+  if (room_.core.machine().restore() && !room_.restoring() && std::ranges::any_of(not_reported(), is_awaited))
+    co_return not_finished();
+  if (const std::string newer = newer_data_text(); !newer.empty()) {
+    for (ServerId server : room_.servers.ids())
+      room_.servers.find(server)->ask_again = true;  // the files may have been deleted since
+    co_return Error(ErrorCode::kConflict,
+                    newer + ". To give that data up, overwrite those files, or accept while that chunkserver is down");
+  }
   Result<ReplyBody> accepted = co_await room_.core.propose(AcceptRestore{}, true);
   if (!accepted) co_return accepted.error();
   UnknownTotals sum = unknown_totals();

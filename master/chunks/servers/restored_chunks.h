@@ -34,6 +34,7 @@ class RestoredChunks {
     std::vector<ReplicaStatus> chunks;  // at most kUnknownKeptMax; a part stands for its chunk
     uint64_t more = 0;                  // not in `chunks`
     uint64_t stale = 0;
+    InodeId newer;  // a file of which the server has newer data than the copies in use
     void add(std::vector<ReplicaStatus>& found, uint64_t stale_too);
   };
   void note_unknown(ServerId server, Unknown found);
@@ -51,6 +52,8 @@ class RestoredChunks {
   Task<void> run();
   std::vector<ServerId> not_reported() const;
   UnknownTotals unknown_totals() const;
+  // Empty unless a running server has newer data than the copies in use.
+  std::string newer_data_text() const;
 
   ChunkRoom& room_;
   std::map<ServerId, Unknown> unknown_;  // from the latest reports, until the recovery is accepted

@@ -126,6 +126,20 @@ TEST_F(RestoredChunksTest, DisksThatReturnLateBringTheirChunksToAnyServer) {
   bring(files[2], 3, true);
 }
 
+TEST_F(RestoredChunksTest, ANewLeaderAcceptsOnlyAfterTheReports) {
+  servers_.write("f");
+  take_export();
+  restore();
+  servers_.run_for(20s);
+  servers_[2].kill();
+  servers_.master.restart_on("/restored");
+  SimClient client(servers_.master, "after it");
+  EXPECT_TRUE(client.ask(AcceptRestoreRequest{}).failed_with(ErrorCode::kOverload));
+  servers_[2].start(servers_.master);
+  servers_.run_for(5s);
+  EXPECT_TRUE(client.ask(AcceptRestoreRequest{}));
+}
+
 TEST_F(RestoredChunksTest, TheStatusWarnsOfSnapshotsWithLaterData) {
   const SimServers::File file = servers_.write("f");
   const MutateRequest snapshot{.session = servers_.client.session(),
@@ -140,7 +154,7 @@ TEST_F(RestoredChunksTest, TheStatusWarnsOfSnapshotsWithLaterData) {
   restore();
   SimClient client(servers_.master, "after it");
   servers_.run_for(20s);
-  const auto names_it = [](const std::string& text) { return text.contains("may show later data"); };
+  const auto names_it = [](const std::string& text) { return text.contains("may show later data, as in inode"); };
   EXPECT_TRUE(std::ranges::any_of(client.ask(StatusRequest{}).value().warnings, names_it));
 }
 
