@@ -19,6 +19,7 @@ constexpr Duration kInviteAgain = std::chrono::milliseconds(200);
 constexpr uint64_t kProbingSessions = 2000;
 constexpr Duration kReopenMax = std::chrono::minutes(5);
 constexpr Duration kChangeMax = std::chrono::minutes(10);
+constexpr Duration kSuccessorWait = std::chrono::seconds(5);
 
 MasterRole role_of(GroupRole role) {
   switch (role) {
@@ -38,6 +39,12 @@ bool is_needed_for_majority(MasterId leaving, std::vector<GroupMember> members) 
   std::erase_if(members, [](const GroupMember& member) { return member.role != GroupRole::kVoter; });
   std::erase_if(members, [leaving](const GroupMember& member) { return member.master == leaving; });
   return !members.empty() && 2 * std::ranges::count_if(members, answers) <= std::ssize(members);
+}
+
+bool is_behind(MasterId voter, const LogStatus& leader, const std::vector<GroupMember>& members) {
+  const auto found = std::ranges::find(members, voter, &GroupMember::master);
+  if (voter == leader.master || found == members.end() || found->role != GroupRole::kVoter) return false;
+  return found->match < leader.committed || found->silent_ms > kVoterSilentMs;
 }
 
 Task<Result<RpcMessage>> waiting_status(std::string address, std::string program) {
@@ -255,6 +262,16 @@ Task<Result<TransferLeadershipReply>> GroupService::transfer_leadership(Transfer
                                                                         RpcRequest rpc) {
   if (!core_.leading()) co_return core_.not_leader();
   TimePoint deadline = bounded(rpc.deadline);
+  // No change is accepted during an attempt, so first wait until it can succeed.
+  const TimePoint caught_up_by = core_.world().clock().now() + kSuccessorWait;
+  for (const LogStatus begun = core_.log().status(); is_behind(request.to, begun, core_.log().members());) {
+    if (core_.world().clock().now() >= caught_up_by)
+      co_return Error(ErrorCode::kBusy,
+                      "master " + to_string(request.to) + " is down or behind: see 'cairn master status'");
+    const Result<void> slept = co_await tasks_.sleep_for(std::chrono::milliseconds(20));
+    if (!slept) co_return slept.error();
+    if (!core_.leading()) co_return core_.not_leader();
+  }
   Result<void> handed = co_await core_.log().transfer_leadership(request.to, deadline);
   if (!handed) co_return handed.error();
   // It takes a moment until this master knows the new leader.

@@ -59,7 +59,7 @@ def follower(cluster):
 def make_leader(cluster, name):
     def leads():
         if cluster.leader() != name:
-            command(cluster, "transfer", cluster.programs()[name]["address"])
+            command(cluster, "transfer", cluster.programs()[name]["address"], check=False)  # it may be behind
         return cluster.leader() == name
 
     wait_for(f"{name} to lead", leads)
@@ -155,6 +155,9 @@ def a_copied_folder_is_complained_about(cluster):
     mnt = cluster.mount()
     victim = follower(cluster)
     cluster.kill(victim)
+    os.mkdir(f"{mnt}/missed")
+    run([CAIRN, "sync", mnt])
+    refused(cluster, "transfer", cluster.programs()[victim]["address"], words=["is down or behind"])
     copy = os.path.join(cluster.dir, "copy")  # next to the certificates
     shutil.copytree(os.path.join(cluster.dir, victim), copy)
     cluster.start(victim)
