@@ -154,7 +154,7 @@ Result<void> begin_restore(KvStore& store, const ImportOptions& options, ImportR
   if (!begun) return begun.error();
   if (!*begun) return begun->error();
   if (options.more) {
-    if (Result<void> done = options.more(**machine, dumped, cluster.restore.has_value(), apply); !done) return done;
+    if (Result<void> done = options.more(**machine, dumped, cluster, apply); !done) return done;
   }
   const CounterRecord counters = (*machine)->counters();
   result.inodes = counters.inodes;

@@ -27,10 +27,11 @@ struct ImportOptions {
   std::string boot_id;
   RestoreSource source = RestoreSource::kExport;
   OpenKv open_kv = nullptr;  // null: LevelDB
-  // Called after BeginRestore, before the state is used. Applies further commands with `apply`. `dumped`: the counters
-  // in the dump. `is_repeated`: the dump is from an earlier recovery, which was not accepted.
+  // Called after BeginRestore, before the state is used. Applies further commands with `apply`. `dumped` and
+  // `cluster` are the dump's records.
   using Apply = std::function<Result<Reply>(Command command)>;
-  std::function<Result<void>(const Machine& machine, const CounterRecord& dumped, bool is_repeated, const Apply& apply)>
+  std::function<Result<void>(const Machine& machine, const CounterRecord& dumped, const ClusterRecord& cluster,
+                             const Apply& apply)>
       more;
 };
 

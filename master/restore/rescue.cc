@@ -173,24 +173,27 @@ std::vector<ReplicaStatus> coded_chunks(const std::vector<Server>& servers) {
 // Lists the chunks that belong to files, each once, oldest first.
 std::vector<FoundChunk> files_chunks(const std::vector<Server>& servers) {
   std::map<ChunkId, FoundChunk> newest;
-  const auto add = [&newest](const std::vector<ReplicaStatus>& chunks) {
+  const auto add = [&newest](const std::vector<ReplicaStatus>& chunks, ServerId server) {
     for (const ReplicaStatus& status : chunks) {
       if (is_kept_dump(status.inode) || !status.inode || !status.complete || is_part(status.chunk)) continue;
       FoundChunk& chunk = newest[status.chunk];
       const auto order = [](const auto& of) { return std::tuple(of.version, of.sequence, of.length); };
       if (order(status) < order(chunk)) continue;
+      if (order(status) > order(chunk)) chunk.servers.clear();
+      chunk.servers.push_back(server);
       chunk = {.chunk = status.chunk,
                .inode = status.inode,
                .index = status.index,
                .length = status.length,
                .allocated_bytes = status.allocated_bytes,
                .version = status.version,
-               .sequence = status.sequence};
+               .sequence = status.sequence,
+               .servers = std::move(chunk.servers)};
     }
   };
   for (const Server& server : servers)
-    add(server.chunks);
-  add(coded_chunks(servers));
+    add(server.chunks, server.id);
+  add(coded_chunks(servers), ServerId());
   std::vector<FoundChunk> out;
   for (auto& [id, chunk] : newest)
     out.push_back(chunk);
@@ -212,12 +215,20 @@ bool has_later_writes(const FoundChunk& found, const ChunkRecord& record) {
 
 // Updates the file of a chunk that was written after the dump.
 Result<void> attach_writes(const Machine& machine, const ImportOptions::Apply& apply, const FoundChunk& found,
-                           RescueResult& result) {
+                           uint64_t earlier_floor, RescueResult& result) {
   const Result<std::vector<FileChunk>> layout = machine.layout(found.inode, found.index, 1, ReadMode::kMayBlock);
   if (!layout || layout->empty() || layout->front().id != found.chunk) return {};
   const FileChunk& part = layout->front();
-  // Under the recorded version, the writes may be older than the snapshot or the truncation.
-  if (found.version == part.chunk.version && (part.frozen || part.limit != UINT32_MAX)) return {};
+  // Under the recorded version, the writes may be older than the snapshot or the truncation: if an earlier recovery
+  // has missed them, or their replica was given up.
+  const auto is_current = [&part](ServerId server) {
+    const ReplicaRecord* replica = part.chunk.replica_on(server);
+    return replica && replica->state == ReplicaState::kCurrent;
+  };
+  const bool is_certain = found.version > part.chunk.version ||
+                          (part.chunk.session.value >= earlier_floor && std::ranges::any_of(found.servers, is_current));
+  if (!is_certain && (part.frozen || part.limit != UINT32_MAX)) return {};
+  if (part.frozen && found.sequence == 0) return {};  // the higher version may be only from coding
   const Result<Reply> reply = apply(AttachFound{.inode = found.inode,
                                                 .index = found.index,
                                                 .chunk = found.chunk,
@@ -240,7 +251,7 @@ void add_uncertain(const std::vector<FoundChunk>& attached, std::vector<FoundChu
   }
 }
 
-Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is_repeated,
+Result<void> attach(const Machine& machine, const CounterRecord& dumped, const ClusterRecord& cluster,
                     const ImportOptions::Apply& apply, const std::vector<FoundChunk>& found, RescueResult& result) {
   std::set<InodeId> lost_and_found, not_dumped;
   for (const FoundChunk& chunk : found) {
@@ -251,16 +262,16 @@ Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is
     const Result<InodeRecord> file = machine.inode(chunk.inode, ReadMode::kMayBlock);
     const bool named = has_a_name(file);
     if (is_written && named) {
-      if (Result<void> done = attach_writes(machine, apply, chunk, result); !done) return done;
+      if (Result<void> done = attach_writes(machine, apply, chunk, cluster.version_floor, result); !done) return done;
     }
     if (is_attached && (named || !file)) continue;
     if (!file) not_dumped.insert(chunk.inode);
     // The earlier recovery has moved the counters past the files that it missed, so these only seem to be removed.
-    const bool may_be_missed = is_repeated && not_dumped.contains(chunk.inode);
+    const bool may_be_missed = cluster.restore && not_dumped.contains(chunk.inode);
     Result<Reply> reply = apply(AttachFound{.inode = chunk.inode,
                                             .index = chunk.index,
                                             .chunk = chunk.chunk,
-                                            .length = is_attached && !is_written ? 0 : chunk.length,
+                                            .length = is_attached ? 0 : chunk.length,
                                             .allocated_bytes = chunk.allocated_bytes,
                                             .next_inode = may_be_missed ? 0 : dumped.next_inode,
                                             .next_chunk = may_be_missed ? 0 : dumped.next_chunk});
@@ -271,6 +282,8 @@ Result<void> attach(const Machine& machine, const CounterRecord& dumped, bool is
     }
     if (!named && has_a_name(machine.inode(chunk.inode, ReadMode::kMayBlock))) lost_and_found.insert(chunk.inode);
     (lost_and_found.contains(chunk.inode) ? result.unnamed : result.attached).push_back(chunk);
+    if (!is_written) continue;  // otherwise the file has just got its name
+    if (Result<void> done = attach_writes(machine, apply, chunk, cluster.version_floor, result); !done) return done;
   }
   add_uncertain(result.attached, result.uncertain);
   add_uncertain(result.unnamed, result.uncertain);
@@ -398,12 +411,12 @@ Task<Result<RescueResult>> Rescue::all() {
     if (step) step = co_await find_dump();
     if (!step) co_return step.error();
     import.source = RestoreSource::kRescue;
-    import.more = [this](const Machine& machine, const CounterRecord& dumped, bool is_repeated,
+    import.more = [this](const Machine& machine, const CounterRecord& dumped, const ClusterRecord& cluster,
                          const ImportOptions::Apply& apply) {
       for (const ServerEntry& entry : machine.servers()) {
         if (std::ranges::count(servers_, entry.id, &Server::id) == 0) result_.left_out.push_back(entry.server.address);
       }
-      return attach(machine, dumped, is_repeated, apply, files_chunks(servers_), result_);
+      return attach(machine, dumped, cluster, apply, files_chunks(servers_), result_);
     };
   }
   Result<ImportResult> imported = co_await pool_->run([&disk, &import] { return import_dump(disk, import); });

@@ -30,6 +30,7 @@ struct FoundChunk {
   uint64_t index = 0;
   uint32_t length = 0, allocated_bytes = 0;
   uint64_t version = 0, sequence = 0;  // of the newest replica; coded chunks have the sequence number 0
+  std::vector<ServerId> servers;       // have that replica
 };
 
 struct RescueResult {

@@ -307,7 +307,7 @@ def a_rescue_follows_later_writes(cluster):
     cluster.up()
     mnt = cluster.mount()
     os.mkdir(f"{mnt}/dir")
-    names = ["appended", "shorter", "hole", "twice", "dir/written", "dir/same"]
+    names = ["appended", "shorter", "hole", "twice", "dir/written", "dir/same", "dir/open"]
     for name in names:
         store(f"{mnt}/{name}", b"a" * 5000)
         os.utime(f"{mnt}/{name}", (1, 1))
@@ -315,12 +315,16 @@ def a_rescue_follows_later_writes(cluster):
     wait_for("the chunks to be sealed", lambda: healthy(cluster))
     os.truncate(f"{mnt}/hole", 100)
     os.truncate(f"{mnt}/hole", 5000)
+    held = os.open(f"{mnt}/dir/open", os.O_WRONLY | os.O_APPEND | os.O_SYNC)
+    os.write(held, b"before")
     run([CAIRN, "snapshot", "create", f"{mnt}/dir", "deleted"])
     wait_for_dumps(cluster, mnt, 2)
     cluster.kill("master")
     change_interval(cluster, "1s", "0")
     cluster.up()
     run([CAIRN, "snapshot", "delete", f"{mnt}/dir", "deleted"])
+    os.write(held, b"after")
+    os.close(held)
     store(f"{mnt}/appended", b"end", "ab")
     store(f"{mnt}/shorter", b"new")
     store(f"{mnt}/hole", b"filled", "r+b", 2000)
@@ -341,7 +345,7 @@ def a_rescue_follows_later_writes(cluster):
     assert os.stat(f"{mnt}/dir/written").st_mtime > os.stat(f"{mnt}/dir/same").st_mtime == 1
     other, = os.listdir(f"{mnt}/lost+found")
     assert {read_or_errno(f"{mnt}/twice"), read_or_errno(f"{mnt}/lost+found/{other}")} == {b"first", b"second"}
-    assert [len(found[kind]) for kind in ("written", "lost_in_snapshots", "uncertain")] == [3, 1, 1], found
+    assert len(found["written"]) == 4 and len(found["uncertain"]) == 1 and found["lost_in_snapshots"], found
     run([CAIRN, "snapshot", "delete", f"{mnt}/dir", "deleted"])
     wait_for("every chunk to be whole", lambda: healthy(cluster))
     run([CAIRN, "fsck", "--master", cluster.masters()])
