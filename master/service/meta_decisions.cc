@@ -5,6 +5,7 @@
 
 #include "common/base/units.h"
 #include "master/namespace/mirror/mirror_states.h"
+#include "master/namespace/trees/tree_reads.h"
 
 namespace cairn {
 
@@ -12,6 +13,13 @@ namespace {
 // A session gets numbers for a sixteenth of the inodes that are left, so none near the limit. It then asks for each
 // inode, and the right call returns ENOSPC.
 constexpr uint64_t kRoomPart = 16;
+
+Task<Result<void>> check_trash_user(MasterCore& core, User user, InodeId top, std::vector<InodeId> entries) {
+  return core.read([user = std::move(user), top, entries = std::move(entries)](Machine& machine, ReadMode mode) {
+    return machine.read(mode,
+                        [&](const RecordReader& records) { return check_trash_access(records, user, top, entries); });
+  });
+}
 }  // namespace
 
 Task<Result<void>> MetaDecisions::decide(SessionId session, MetaOp& op) {
@@ -28,6 +36,10 @@ Task<Result<void>> MetaDecisions::decide(SessionId session, MetaOp& op) {
     if (!core_.machine().counters().needs_level_11) done = missing_ability(Ability::kRateLimits);
   } else if (std::holds_alternative<MirrorOp>(op)) {
     if (!core_.machine().counters().needs_level_11) done = missing_ability(Ability::kMirrors);
+  } else if (const auto* restore = std::get_if<RestoreTrashOp>(&op); restore && !restore->user.admin) {
+    done = co_await check_trash_user(core_, restore->user, restore->directory, std::vector(1, restore->inode));
+  } else if (const auto* purge = std::get_if<PurgeTrashOp>(&op); purge && !purge->user.admin) {
+    done = co_await check_trash_user(core_, purge->user, purge->directory, purge->inodes);
   } else if (auto* rename = std::get_if<RenameOp>(&op)) {
     rename->keeps_place = core_.all_have(Ability::kJournals);  // masters of 0.1.0 lack this field
   } else if (auto* commit = std::get_if<CommitOp>(&op)) {

@@ -9,7 +9,7 @@ import subprocess
 
 from local_cluster import CAIRN, main, run, wait_for
 from support.system_calls import HAS_IDMAP, idmapped, user_namespace
-from support.tree_tools import ALICE, BOB, cairn, make_directory, read, refused, repeating, snapshot_names, start, trash_paths, write
+from support.tree_tools import ALICE, BOB, STAFF, cairn, make_directory, read, refused, repeating, snapshot_names, start, trash_paths, write
 
 
 def make_home(mount):
@@ -60,6 +60,23 @@ def a_read_only_bind_mount_refuses_changes(cluster):
             assert change_without_proofs(view) == "the mount is read-only"
             assert "read-only" not in change_without_proofs(home)
             cairn("remount", os.path.dirname(home))
+
+
+def the_trash_does_not_open_closed_directories(cluster):
+    mount, = start(cluster)
+    cairn("trash", "set", mount, "1d")
+    team = make_directory(f"{mount}/team", STAFF, 0o2770)
+    home = make_directory(f"{mount}/bob", BOB)
+    write(make_directory(f"{team}/plans") + "/next", uid=BOB)
+    run(["rm", "-r", f"{team}/plans"])
+    assert trash_paths(mount, uid=BOB, groups=[STAFF]) == ["team/plans/next"]
+    # Bob has left the team.
+    assert trash_paths(mount, uid=BOB) == []
+    refused("not in the trash", "trash", "restore", mount, "team/plans/next", "--to", home, uid=BOB)
+    cairn("trash", "empty", mount, uid=BOB)
+    run(["setfacl", "-m", f"u:{BOB}:x", team])
+    cairn("trash", "restore", mount, "--to", home, uid=BOB)
+    assert read(f"{home}/team/plans/next") == b"data"
 
 
 def check_alice(home, alice, bob):
@@ -124,6 +141,6 @@ def commands_outlive_the_process_that_has_their_proofs(cluster):
 
 
 if __name__ == "__main__":
-    main([a_read_only_bind_mount_refuses_changes, owners_are_known_on_an_idmapped_mount,
+    main([a_read_only_bind_mount_refuses_changes, the_trash_does_not_open_closed_directories, owners_are_known_on_an_idmapped_mount,
           callers_are_known_to_a_mount_in_a_container, likewise_with_what_linux_6_1_has,
           commands_outlive_the_process_that_has_their_proofs])

@@ -4,7 +4,9 @@
 #include <map>
 #include <utility>
 
+#include "common/namespace/actor.h"
 #include "master/namespace/mirror/mirror_quotas.h"
+#include "master/namespace/ops/ops.h"
 #include "master/namespace/trees/accounts.h"
 #include "master/namespace/trees/claims.h"
 #include "master/namespace/trees/snapshot_view.h"
@@ -40,6 +42,28 @@ bool concerns_user(const RecordReader& records, const InodeRecord& file, const T
   if (entry.removed_by == uid) return true;
   const std::optional<InodeRecord> directory = records.inode(file.parent);
   return directory && directory->attributes.uid == uid;
+}
+
+// Whether the user may search the directories from below `top` down to the entry. The kernel has checked only `top`.
+// Owners may, because they could change the mode. So may root, who needs no CAP_SYS_ADMIN for that.
+bool may_reach(const RecordReader& records, const User& user, InodeId top, const InodeRecord& inode,
+               const TrashRecord& entry) {
+  if (user.admin || user.uid == 0) return true;
+  const std::optional<Actor> actor =
+      Actor::of({.squash = ExportRule::Squash::kAll, .uid = user.uid, .gid = user.gid, .groups = user.groups});
+  bool reached = false, allowed = true;
+  const auto search = [&](InodeId above) {
+    reached = above == top;
+    const std::optional<InodeRecord> directory = reached ? std::nullopt : records.inode(above);
+    if (!directory) return false;
+    const std::optional<PosixAcl> acl = find_acl(records, *directory, AclKind::kAccess);
+    allowed =
+        actor->owns(directory->attributes) || actor->may(directory->attributes, acl ? &*acl : nullptr, kMayExecute);
+    return allowed;
+  };
+  records.each_above(inode.parent, search);
+  if (allowed && !reached) records.each_above(entry.root, search);  // a directory is gone: see trash_path()
+  return allowed;
 }
 
 std::vector<InodeId> limited_trees(const RecordReader& records, const InodeRecord& inode) {
@@ -189,7 +213,8 @@ Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRe
     const bool listed = !entry.restored && (request.user.admin || a.uid == request.user.uid);
     if (!listed && a.type != FileType::kDirectory && !concerns_user(records, inode, entry, request.user.uid)) return;
     auto [path, is_new] = paths.try_emplace({inode.parent, entry.root});
-    if (is_new) path->second = trash_path(records, inode, entry, request.directory);
+    if (is_new && may_reach(records, request.user, request.directory, inode, entry))
+      path->second = trash_path(records, inode, entry, request.directory);
     if (!path->second) return;
     TrashEntry& item = (listed ? reply.entries : reply.parents).emplace_back(place_in_trash(inode, entry));
     if (listed) {
@@ -209,6 +234,17 @@ Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRe
     return bytes < kPageBytes;
   });
   return reply;
+}
+
+Result<void> check_trash_access(const RecordReader& records, const User& user, InodeId top,
+                                const std::vector<InodeId>& entries) {
+  for (InodeId id : entries) {
+    const std::optional<InodeRecord> inode = records.inode(id);
+    const auto entry = inode ? records.find<TrashRecord>(keys::trash(inode->trash_due_ms, id)) : std::nullopt;
+    if (entry && !may_reach(records, user, top, *inode, *entry))
+      return Error(ErrorCode::kAccess, "you may not enter the directory from which it was removed");
+  }
+  return {};
 }
 
 Result<AccountsReply> read_accounts(const RecordReader& records, const AccountsRequest& request, uint64_t log_time_ms) {

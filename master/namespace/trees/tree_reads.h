@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "common/proto/messages.h"
 #include "master/namespace/record_reader.h"
@@ -20,6 +21,10 @@ using SessionCounts = std::map<std::pair<std::string, std::string>, uint32_t>;
 Result<TreeInfoReply> read_claims(const RecordReader& records, const TreeInfoRequest& request,
                                   const SessionRecord& asker, const SessionCounts& sessions);
 Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRequest& request, uint64_t log_time_ms);
+// kAccess if read_trash() hides one of the entries because a directory above it is closed to the user. Only the leader
+// checks this, so that all versions apply the log alike.
+Result<void> check_trash_access(const RecordReader& records, const User& user, InodeId top,
+                                const std::vector<InodeId>& entries);
 Result<AccountsReply> read_accounts(const RecordReader& records, const AccountsRequest& request, uint64_t log_time_ms);
 // Lowers the sizes of `space` to the limits of the trees that contain the inode.
 Result<StatFsReply> limit_space(const RecordReader& records, const StatFsRequest& request, StatFsReply space);
