@@ -78,6 +78,16 @@ def the_trash_does_not_open_closed_directories(cluster):
     cairn("trash", "restore", mount, "--to", home, uid=BOB)
     assert read(f"{home}/team/plans/next") == b"data"
 
+    for directory in team, home:
+        write(f"{directory}/file")
+        os.unlink(f"{directory}/file")
+    cairn("trash", "restore", mount, "team/file", "bob/file", "--to", f"{mount}/found", umask=0o022)
+    assert [os.stat(f"{mount}/found/{name}").st_mode & 0o777 for name in ("team", "bob")] == [0o700, 0o755]
+    write(f"{team}/file")
+    os.unlink(f"{team}/file")
+    cairn("trash", "restore", team, "file", "--to", f"{mount}/closed", umask=0o022)
+    assert os.stat(f"{mount}/closed").st_mode & 0o777 == 0o700
+
 
 def check_alice(home, alice, bob):
     """`alice` and `bob`: the ids of their processes."""

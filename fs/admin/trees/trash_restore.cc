@@ -11,6 +11,7 @@
 #include <mutex>
 #include <string_view>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <thread>
 #include <unistd.h>
 
@@ -29,17 +30,29 @@ constexpr int kRestoredNamesMax = 1000;  // NAME.restored, NAME.restored-2, ...
 
 // One path, which may have been a file at one time and a directory at another.
 struct TrashNode {
+  std::filesystem::path path;            // below the base
   std::vector<const TrashEntry*> files;  // newest first
   const TrashEntry* directory = nullptr;
   bool whole = false;  // the directory itself was chosen, not only entries below it
   std::map<std::string, TrashNode> children;
 };
 
+// Files often rely on their directory for privacy. So a new directory is closed, unless its original is open to all.
+bool is_open_to_all(int base, const std::filesystem::path& directory) {
+  constexpr mode_t kOpenToAll = 0555;
+  const OwnedFile original(::openat(base, directory.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  struct stat st{};
+  return original && ::fstat(original.fd(), &st) == 0 && (st.st_mode & kOpenToAll) == kOpenToAll &&
+         ::fgetxattr(original.fd(), "system.posix_acl_access", nullptr, 0) < 0;
+}
+
 TrashNode* find_node(TrashNode& root, const std::filesystem::path& path, bool create) {
   TrashNode* node = &root;
   for (const std::filesystem::path& name : path) {
     if (!create && !node->children.contains(name)) return nullptr;
-    node = &node->children[name];
+    TrashNode& child = node->children[name];
+    if (child.path.empty()) child.path = node->path / name;
+    node = &child;
   }
   return node;
 }
@@ -135,12 +148,10 @@ struct LinkedFile {
 
 class TrashRestore {
  public:
-  // In its original place, a directory without an entry may have been closed to other users.
   TrashRestore(const MountedDirectory& base, const std::vector<TrashEntry>& entries, const TrashRestoreOptions& options)
       : base_(base),
         entries_(entries.size()),
         attempts_(options.keep_both ? kRestoredNamesMax : 1),
-        new_directory_mode_(options.to.empty() ? 0700 : 0777),
         progress_(base.progress()) {
     for (const TrashEntry& entry : entries) {
       if (entry.file) linked_.try_emplace(entry.file);
@@ -248,6 +259,12 @@ class TrashRestore {
     return {};
   }
 
+  Result<void> make_parent(const TrashNode& node, const RestoreTarget& parent, const std::string& name) const {
+    const bool is_open = is_open_to_all(base_.descriptor(), node.path);
+    if (::mkdirat(parent.descriptor.fd(), name.c_str(), is_open ? 0777 : 0700) == 0) return {};
+    return errno_error((parent.path / name).string());
+  }
+
   Result<void> restore_directory(const TrashNode& node, const RestoreTarget& parent, const std::string& name) {
     const std::filesystem::path path = parent.path / name;
     const auto open = [&] { return open_target(parent.descriptor.fd(), name, path, O_NOFOLLOW); };
@@ -255,10 +272,8 @@ class TrashRestore {
     // A mixture of two versions of a database or repository would damage both.
     if (target && node.whole && collides(node, (*target)->descriptor.fd())) return ErrorCode::kExists;
     if (target.failed_with(ErrorCode::kNotFound)) {
-      Result<void> made;
-      if (node.directory) made = restore_entry(*node.directory, parent, name);
-      if (!node.directory && ::mkdirat(parent.descriptor.fd(), name.c_str(), new_directory_mode_) != 0)
-        made = errno_error(path.string());
+      Result<void> made =
+          node.directory ? restore_entry(*node.directory, parent, name) : make_parent(node, parent, name);
       if (!made && made.code() != ErrorCode::kExists) return made;
       target = open();
     }
@@ -274,7 +289,6 @@ class TrashRestore {
   const MountedDirectory& base_;
   const size_t entries_;
   const int attempts_;
-  const mode_t new_directory_mode_;
   std::map<InodeId, LinkedFile> linked_;  // only the constructor adds to it
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
@@ -290,7 +304,8 @@ Result<TrashRestoreReport> restore_trash(const TrashSelection& selection, const 
   const std::filesystem::path top = options.to.empty() ? selection.base_path : without_trailing_slashes(options.to);
   if (Result<void> same = check_same_mount(selection.base_path, top); !same) return same.error();
   std::error_code failed;
-  std::filesystem::create_directories(top, failed);
+  if (std::filesystem::create_directories(top, failed) && !is_open_to_all(selection.base.descriptor(), "."))
+    std::filesystem::permissions(top, std::filesystem::perms::owner_all, failed);
   if (failed) return errno_error(top.string(), failed);
   Result<RestoreTargetPtr> target = open_target(AT_FDCWD, top, top, 0);
   if (!target) return target.error();
