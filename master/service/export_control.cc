@@ -48,6 +48,23 @@ std::string search_export_path(const RecordReader& records, InodeId directory, u
   return below == kRootInode ? path : path_of(records, directory);
 }
 
+bool has_lost_directory(const RecordReader& records, const ExportRule& rule) {
+  const std::optional<InodeRecord> directory = records.inode(rule.directory);
+  return !directory || directory->attributes.nlink == 0;
+}
+
+// The rules for the path and client of `rule` whose directories were removed.
+Task<Result<ExportRules>> find_ended_rules(MasterCore& core, ExportRules rules, const ExportRule& rule) {
+  std::erase_if(rules, [&](const ExportRule& one) { return one.path != rule.path || one.client != rule.client; });
+  return core.read([rules = std::move(rules)](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [&](const RecordReader& records) -> Result<ExportRules> {
+      ExportRules ended = rules;
+      std::erase_if(ended, [&](const ExportRule& one) { return !has_lost_directory(records, one); });
+      return ended;
+    });
+  });
+}
+
 // A rule whose directory was removed keeps its path, and gets the directory 0.
 ExportRules with_present_paths(const RecordReader& records, ExportRules rules) {
   uint64_t budget = kEntriesSearchedMax;
@@ -55,8 +72,7 @@ ExportRules with_present_paths(const RecordReader& records, ExportRules rules) {
   for (const ExportRule& rule : rules)
     bytes += rule.path.size() + rule.client.size();
   for (ExportRule& rule : rules) {
-    const std::optional<InodeRecord> directory = records.inode(rule.directory);
-    if (!directory || directory->attributes.nlink == 0) {
+    if (has_lost_directory(records, rule)) {
       rule.directory = {};
     } else if (!in_snapshot(rule.directory) && !is_at_its_path(records, rule)) {
       std::string path = search_export_path(records, rule.directory, budget);
@@ -161,12 +177,16 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
     const ExportRules rules = before ? *before : ExportRules{open_to_all()};
     const std::optional<TimePoint> for_names = rule.directory ? std::nullopt : std::optional(reports_until);
     const Result<void> found = co_await find_directory(rule, for_names);
+    while (rule.path.size() > 1 && rule.path.ends_with('/'))
+      rule.path.pop_back();
+    const Result<ExportRules> ended = co_await find_ended_rules(core_, rules, rule);
+    if (!ended) co_return ended.error();
     // A rule can also be removed by its former path, unless the directory that is there now has one.
     const bool has_rule = found && std::ranges::any_of(rules, [&](const auto& one) { return one.same_place(rule); });
     auto former = std::ranges::find_if(
         rules, [&](const ExportRule& one) { return one.path == rule.path && one.client == rule.client; });
     if (request.remove && !has_rule && former != rules.end()) {
-      rule = *former;
+      rule = ended->empty() ? *former : ended->front();
     } else if (!found) {
       co_return found.error();
     }
@@ -174,6 +194,7 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
     std::vector<LeaseTable::Withholding> withheld = co_await write_back(before, std::move(after));
     const std::string place = rule.path;
     const std::string client = rule.client;
+    const InodeId directory = rule.directory;
     Result<ReplyBody> done = co_await core_.propose(SetExport{.rule = std::move(rule), .remove = request.remove});
     withheld.clear();
     if (done.failed_with(ErrorCode::kNotFound))
@@ -182,6 +203,12 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
       co_return Error(ErrorCode::kNoSpace, "the cluster has the maximum number of exports: remove some first");
     if (!done) co_return done.error();
     log_warning("master.export_set", "path={} client={} removed={}", quoted(place), quoted(client), request.remove);
+    // The change replaces these rules. They would return with their directories from the trash.
+    for (const ExportRule& old : *ended) {
+      if (old.directory == directory) continue;
+      SetExport remove{.rule = old, .remove = true};
+      (void)co_await core_.propose(std::move(remove));  // if it stays, the reply lists it
+    }
     // The new rules apply to requests from here on. Recall what mounts have cached under the old ones.
     Concerned mounts = co_await concerned(before, core_.machine().exports(), Listed::kLeased);
     for (SessionId session : mounts.other_name)

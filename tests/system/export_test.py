@@ -536,7 +536,10 @@ def rights_follow_a_directory_that_moves(cluster):
     os.rmdir(f"{mnt}/new/team")
     run([CAIRN, "sync", mnt])
     assert listed() == [("/old/team", True)]
-    exports(cluster, "remove", "/old/team", "--client", "guest")
+    exports(cluster, "add", "/old/team", "--client", "guest", "--read-only")
+    assert listed() == [("/old/team", False)], "the ended export would return with its directory"
+    os.rmdir(f"{mnt}/old/team")
+    exports(cluster, "remove", "/old/team/", "--client", "guest")
 
     # The mount has not yet reported that the path leads to another directory.
     process = int(cluster.mount_pids(mnt)["pid"])
