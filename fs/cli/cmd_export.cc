@@ -94,7 +94,7 @@ Task<int> change_export(RealWorld& world, std::vector<Address> masters, ExportRu
         "copies it from such a client",
         rule.path);
   }
-  if (!removes && std::ranges::any_of(reply->rules, is_open_to_all))
+  if (std::ranges::any_of(reply->rules, is_open_to_all))
     print_line("\nEvery client may still do everything; to change that: cairn export remove / --client '*'");
   co_return kExitOk;
 }
@@ -175,7 +175,8 @@ void add_export_commands(CLI::App& app, Action& action) {
   add->add_flag("--read-only", arguments->read_only, "Allow only reading");
   add->add_flag("--root-squash", arguments->root_squash,
                 "Treat root of that machine as an anonymous user (or the one of --as)");
-  add->add_option("--as", arguments->user, "Treat all users of that machine as this one: UID:GID[,GID...]");
+  add->add_option("--as", arguments->user, "Treat all users of that machine as this one: UID:GID[,GID...]")
+      ->check(not_empty);
   add_rate_options(*add, arguments->limits);
   list->add_flag("--json", arguments->json, "Print JSON");
   for (CLI::App* command : {add, remove, list}) {

@@ -558,6 +558,7 @@ def wrong_words_are_explained(cluster):
     for words, told in ((["add", "/nowhere", "--client", "a"], "no such directory: /nowhere"),
                         (["add", "/", "--client", "10.0.0.0/40"], "write a network as"),
                         (["add", "/", "--client", "a", "--as", "alice"], "1000:1000"),
+                        (["add", "/", "--client", "a", "--as", ""], "must not be empty"),
                         (["remove", "/", "--client", "a"], "is not exported to a")):
         done = exports(cluster, *words, check=False)
         assert done.returncode != 0 and told in done.stdout, (words, done.stdout)
@@ -573,6 +574,7 @@ def wrong_words_are_explained(cluster):
     assert re.search(r'audit.done method=set_export peer=\S+ name="?local.* request=.*client = .*"a', log), log[-3000:]
     assert log.count("audit.done method=set_export") == 1, "a list was noted as a change"
     assert re.search(r'audit.refused method=set_export peer=\S+ name="?guest', log), log[-3000:]
+    assert "Every client may still" in exports(cluster, "remove", "/", "--client", "a").stdout
 
 
 if __name__ == "__main__":
