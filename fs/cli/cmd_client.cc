@@ -20,10 +20,19 @@ namespace cairn {
 
 namespace {
 
+constexpr Duration kClockAheadMax = std::chrono::seconds(5);
+
 struct RevokeArguments {
   std::string masters, name;
   bool json = false;
 };
+
+std::string check_certificate_name(const std::string& name) {
+  if (name.empty()) return not_empty(name);
+  if (parse_identity(to_string(PeerIdentity{.cluster = ClusterId(1), .role = PeerRole::kClient, .name = name})))
+    return "";
+  return "'" + name + "' matches no certificate: use one name that 'cairn cluster show' prints";
+}
 
 void print_revoked(const std::vector<RevokedName>& revoked, bool json) {
   boost::json::array list;
@@ -46,6 +55,7 @@ Task<int> revoke_name(RealWorld& world, std::vector<Address> masters, std::strin
     print_revoked(*all, json);
     co_return kExitOk;
   }
+  const WallTime asked = world.clock().wall();
   Result<Revocation> revoked = co_await revoke_certificates(world, *cluster, name);
   if (!revoked) co_return complain(command, revoked.error());
   print_line("cluster {}: revoked all certificates of {} issued before {}; disconnected {} mounts", cluster->id, name,
@@ -57,11 +67,17 @@ Task<int> revoke_name(RealWorld& world, std::vector<Address> masters, std::strin
         "'cairn cluster issue --name NAME'",
         in_colour("note:", Colour::kWarning), name);
   std::fflush(stdout);
+  if (const Duration ahead(asked.ns - revoked->before.ns); ahead > kClockAheadMax) {
+    complain(fmt::format(
+        "warning: the clock of this machine is ahead of the masters. Certificates that it has issued in the last {} s "
+        "are not revoked: run this command again when the masters' time is past {}",
+        ahead / std::chrono::seconds(1), date_and_second_of(asked)));
+  }
   const std::optional<ClockBehind> behind = co_await wait_for_next_second(world, revoked->before);
   if (behind) {
     complain(fmt::format(
-        "warning: the clock of this machine is {} s behind the masters. Certificates that it issues before {} "
-        "are also revoked",
+        "warning: the clock of this machine is {} s behind the masters, or the certificate's issuer. Certificates "
+        "that it issues before {} are also revoked",
         behind->by / std::chrono::seconds(1), date_and_second_of(behind->good_from)));
   }
   co_return kExitOk;
@@ -74,7 +90,7 @@ void add_revoke_commands(CLI::App& parent, Action& action) {
   CLI::App* revoke = parent.add_subcommand("revoke", "Shut out a machine: revoke all certificates with its name");
   revoke->add_option("name", arguments->name, "The name given to 'cairn cluster issue' or 'cairn cluster token'")
       ->required()
-      ->check(not_empty);
+      ->check(check_certificate_name);
   CLI::App* revoked = parent.add_subcommand("revoked", "List revoked names");
   revoked->add_flag("--json", arguments->json, "Print JSON");
   for (CLI::App* command : {revoke, revoked}) {

@@ -108,6 +108,15 @@ ExpiringCertificates CertificateWatch::expiring(const std::vector<ServerStatus>&
   return found;
 }
 
+WallTime CertificateWatch::last_issued(const std::string& name) const {
+  WallTime last{};
+  for (const RpcConnection* connection : server_.connections()) {
+    const std::optional<CertificateTerm> certificate = connection->certificate();
+    if (certificate && certificate->identity.name == name) last = std::max(last, certificate->issued);
+  }
+  return last;
+}
+
 void CertificateWatch::add_to(StatusReply& reply) const {
   const std::map<SessionId, CertificateTerm> sessions = of_sessions();
   for (SessionStatus& session : reply.sessions) {

@@ -28,6 +28,8 @@ class CertificateWatch {
 
   // `servers`: the cluster's chunkservers. The size of the result is limited.
   ExpiringCertificates expiring(const std::vector<ServerStatus>& servers) const;
+  // The latest time of issue among the connected certificates with this name; 0 if there is none.
+  WallTime last_issued(const std::string& name) const;
   // Adds the certificates to a reply that has its chunkservers and sessions.
   void add_to(StatusReply& reply) const;
 

@@ -86,8 +86,9 @@ Task<Result<RevokeReply>> ControlService::revoke(RevokeRequest request) {
   if (!request.name.empty()) {
     Result<void> able = core_.require(Ability::kAccessRules);
     if (!able) co_return able.error();
-    const RevokedName revoked{.name = request.name,
-                              .before_ns = static_cast<uint64_t>(core_.world().clock().wall().ns)};
+    // The issuer's clock may be ahead.
+    const int64_t before_ns = std::max(core_.world().clock().wall().ns, certificates_.last_issued(request.name).ns + 1);
+    const RevokedName revoked{.name = request.name, .before_ns = static_cast<uint64_t>(before_ns)};
     Result<ReplyBody> done = co_await core_.propose(RevokeName{revoked});
     if (done.failed_with(ErrorCode::kNoSpace))
       co_return Error(ErrorCode::kNoSpace, "the list of revoked names is full: create a new certificate authority");

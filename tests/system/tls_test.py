@@ -20,6 +20,7 @@ from support.other_version import ERROR, HELLO, REQUEST, error_code, frame, hell
 
 MASTER = os.path.join(BIN, "cairn-master")
 CHUNKSERVER = os.path.join(BIN, "cairn-chunkserver")
+CLOCK_AHEAD = {"LD_PRELOAD": os.path.realpath(os.path.join(BIN, "..", "tests", "libwrong_clock.so"))}
 UNAUTHORIZED = 112  # common/base/error.h
 NEVER = 10 * PATIENCE  # a timeout for which a refusal must not wait
 
@@ -467,6 +468,17 @@ def who_is_revoked_is_shut_out_at_once(cluster):
     run([CAIRN, "cluster", "issue", authority, "--role", "client", "--name", "laptop", "--out", laptop, "--force"])
     again = cluster.mount("again", f"tls_dir={laptop}")
     assert os.path.getsize(f"{again}/theirs") == 1 << 20
+
+    # By the masters' clock, this certificate is newer than its revocation.
+    ahead = {**os.environ, **CLOCK_AHEAD}
+    early = f"{cluster.folder}/early"
+    run([CAIRN, "cluster", "issue", authority, "--role", "client", "--name", "early", "--out", early], env=ahead)
+    cluster.mount("early-mnt", f"tls_dir={early}")
+    revoke = [CAIRN, "cluster", "revoke", "--master", cluster.masters()]
+    run([*revoke, "early"])
+    assert not lets_in(cluster, cluster.masters(), f"{early}/client")
+    assert "are not revoked" in run([*revoke, "switched-off"], env=ahead).stdout
+    assert "matches no certificate" in run([*revoke, "one,two"], check=False).stdout
 
 
 def four_writers_send_each_byte_once(cluster):
