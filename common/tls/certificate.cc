@@ -261,8 +261,11 @@ Result<std::vector<CertificatePtr>> parse_certificates(std::string_view pem) {
   std::vector<CertificatePtr> out;
   while (X509* certificate = PEM_read_bio_X509(in.get(), nullptr, nullptr, nullptr))
     out.emplace_back(certificate);
-  ERR_clear_error();  // the end of the text is reported as "no start line"
+  const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+  ERR_clear_error();
   if (out.empty()) return Error(ErrorCode::kInvalid, "the file contains no certificate");
+  // Without the rest of a list of CAs, a program would disconnect the holders of their certificates.
+  if (!at_end) return Error(ErrorCode::kInvalid, "a certificate in the file is incomplete or damaged: copy it again");
   return out;
 }
 

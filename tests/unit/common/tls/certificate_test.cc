@@ -193,6 +193,14 @@ TEST_F(CredentialsTest, ChangedFilesAreLoadedAndBrokenOnesAreNot) {
   EXPECT_EQ(look(), second);
   std::filesystem::permissions(files.key, std::filesystem::perms::owner_read);
   EXPECT_NE(look(), second) << "after the chmod that the log advises";
+
+  const auto third = look();
+  const std::string both =
+      certificates.authority().certificate + make_authority(kTestCluster, kTestNow, 9)->certificate;
+  certificates.put("ca.crt", both.substr(0, both.size() - 200));
+  EXPECT_EQ(look(), third) << "the second CA is incomplete";
+  certificates.put("ca.crt", both + "a comment\n");
+  EXPECT_NE(look(), third);
 }
 
 }  // namespace
