@@ -166,8 +166,8 @@ Credentials::Stamp Credentials::stamp(const TlsFiles& files) {
   size_t i = 0;
   for (const std::string* path : {&files.ca, &files.certificate, &files.key}) {
     struct stat status{};
-    if (::stat(path->c_str(), &status) == 0)
-      out[i] = {status.st_mtim.tv_sec, status.st_mtim.tv_nsec, static_cast<int64_t>(status.st_ino)};
+    if (::stat(path->c_str(), &status) == 0)  // `cp -p` can keep both the inode and the mtime
+      out[i] = {status.st_ctim.tv_sec, status.st_ctim.tv_nsec, static_cast<int64_t>(status.st_ino)};
     ++i;
   }
   return out;
@@ -210,7 +210,7 @@ void Credentials::set_revoked(std::vector<RevokedName> revoked) {
 
 void Credentials::take(Found found) {
   if (!found.context) return;
-  // Keep trying: the files can become usable without a new stamp, after a chmod or a lack of descriptors.
+  // Keep trying: the files can become usable without a new stamp, as after a lack of descriptors.
   if (!*found.context) {
     const std::pair refusal(found.stamp, found.context->error().message());
     if (std::exchange(refusal_, refusal) != refusal)

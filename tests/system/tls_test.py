@@ -217,7 +217,12 @@ def a_new_certificate_needs_no_restart(cluster):
     cluster.up()
     mnt = cluster.mount()
     folder = os.path.join(cluster.dir, "tls")
-    run([CAIRN, "cluster", "issue", folder, "--role", "chunkserver", "--name", "renewed", "--out", folder, "--force"])
+    renewed = issue(folder, "chunkserver", "renewed", f"{cluster.folder}/renewed")
+    cluster.signal("chunkserver-2", signal.SIGSTOP)
+    for name in ("chunkserver.key", "chunkserver.crt"):  # with the same inode and mtime
+        run(["touch", "-r", f"{folder}/{name}", f"{renewed}/{name}"])
+        run(["cp", "-p", f"{renewed}/{name}", folder])
+    cluster.signal("chunkserver-2", signal.SIGCONT)
     cluster.signal("chunkserver-1", signal.SIGHUP)
     wait_for("the new certificate", lambda: "/chunkserver/renewed" in log_of(cluster, "chunkserver-1"))
     programs = cluster.programs()
