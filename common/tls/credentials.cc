@@ -80,9 +80,11 @@ Result<std::shared_ptr<Credentials>> Credentials::load(TlsFiles files, PeerRole 
 
 Result<std::shared_ptr<Credentials>> Credentials::resume(TlsPems pems, PeerRole role, WallTime now) {
   std::shared_ptr<Credentials> made(new Credentials(pems.files, role));
-  Result<std::shared_ptr<const TlsContext>> context = parse(std::move(pems), role, now);
+  // Accept an expired certificate, too. Otherwise the mount would end, and not return with the renewal.
+  Result<std::shared_ptr<const TlsContext>> context = parse(std::move(pems), role, WallTime{});
   if (!context) return context.error();
   made->context_ = std::move(*context);
+  made->warn_if_soon(now);
   return made;
 }
 

@@ -148,6 +148,10 @@ TEST_F(CredentialsTest, AnExpiredCertificateIsNoLongerValid) {
   Result<void> ended = credentials->still_valid(in_days(91));
   ASSERT_TRUE(ended.failed_with(ErrorCode::kUnauthorized));
   EXPECT_THAT(ended.error().context, testing::HasSubstr("expired on " + date_of(credentials->expires())));
+
+  const auto resumed = Credentials::resume(credentials->pems(), PeerRole::kClient, in_days(91));
+  ASSERT_TRUE(resumed) << "a mount's next process waits for the renewal";
+  EXPECT_FALSE((*resumed)->still_valid(in_days(91)));
 }
 
 // A command uses the files that it finds. The servers decide what it may do.
