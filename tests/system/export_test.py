@@ -243,6 +243,14 @@ def what_was_written_before_is_kept(cluster):
     assert read(f"{mnt}/shared/closed") == b"closed"
     with fails(errno.EROFS, errno.EIO):
         write(f"{theirs}/log", b"more")
+    run([CAIRN, "sync", theirs])  # nothing was lost
+    exports(cluster, "add", "/shared", "--client", "guest", "--root-squash")
+    os.chmod(f"{mnt}/shared/log", 0o666)
+    with open(f"{theirs}/log", "ab", buffering=0) as f:
+        f.write(b"end")
+        os.chmod(f"{mnt}/shared/log", 0o644)
+    assert read(f"{mnt}/shared/log").endswith(b"xend")
+    run([CAIRN, "sync", theirs])
 
 
 def a_busy_writer_loses_nothing(cluster):
