@@ -66,6 +66,13 @@ void make_absolute(std::vector<std::string>& tls_folders) {
   }
 }
 
+// Another certificate may have wider exports.
+void warn_if_without_certificate(const std::string& tls_folder) {
+  if (find_tls_files(tls_folder, PeerRole::kClient)) return;
+  complain("warning: tls_dir '" + tls_folder +
+           "' has no client.crt: the mount uses the next certificate that it finds, with that one's exports");
+}
+
 // A cache that does not work is no reason to do without the mount, so this does not access its disk, which may hang. A
 // process that takes over is never refused.
 Result<void> check_cache(const MountOptions& options) {
@@ -92,6 +99,7 @@ int mount(const MountArguments& arguments) {
   options.client.names_local = true;
   options.tls = client_tls_settings();
   options.tls_folders = client_tls_folders(*masters);
+  const size_t default_tls_folders = options.tls_folders.size();
   options.log_level = log_level_of(arguments.log_level);
   for (const std::string& list : arguments.option_lists) {
     for (const std::string_view option : split_mount_options(list)) {
@@ -117,6 +125,8 @@ int mount(const MountArguments& arguments) {
     options.succession = std::move(*succession);
   }
   if (arguments.fake) return kExitOk;
+  if (options.tls_folders.size() > default_tls_folders && options.tls.mode != "off" && !options.succession)
+    warn_if_without_certificate(options.tls_folders.front());
   if (Result<void> cached = check_cache(options); !cached) return complain("mount", cached.error(), kExitUsage);
   if (arguments.mount_namespace.empty()) return run_mount(std::move(options));
   Result<int> mounted = mount_in_namespace(arguments.mount_namespace, arguments.options.mountpoint,

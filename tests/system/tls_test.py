@@ -179,6 +179,7 @@ def a_mount_without_a_good_certificate_fails_and_says_what_to_do(cluster):
     refused([CAIRN, "mount", address, mnt], elsewhere, address, "cairn cluster issue", "/etc/cairn/tls")
     refused([CAIRN, "status", "--master", address], elsewhere, "cairn cluster issue")
     refused([CAIRN, "mount", address, mnt, "-o", "tls=on"], elsewhere, "client.crt", "cairn cluster issue")
+    refused([CAIRN, "mount", address, mnt, "-o", f"tls_dir={empty}"], elsewhere, "has no client.crt")
     # Without a network, so that nothing leaves this machine if the check fails.
     refused(["unshare", "--net", CAIRN, "mount", "192.0.2.1:9400", mnt], elsewhere, "another machine", "cairn cluster issue")
     foreign = os.path.join(cluster.folder, "foreign")
