@@ -119,11 +119,10 @@ std::vector<InodeId> LocalFiles::open_inodes() {
   return open;
 }
 
-// The masters accept no commit for a file in the trash once no mount has the file open. Without current attributes,
-// another mount may have removed the file.
+// The masters accept no commit for a file in the trash once no mount has the file open. Any file may be there by the
+// time that the close arrives, also through a removal that this mount has already sent.
 static bool may_report_close(const Inode& inode) {
-  const bool may_be_removed = inode.edition == 0 || inode.attributes.nlink == 0;
-  return inode.opening == 0 && !(may_be_removed && inode.writer() && inode.writer()->uncommitted());
+  return inode.opening == 0 && !(inode.writer() && inode.writer()->uncommitted());
 }
 
 Task<void> LocalFiles::tell_closed() {

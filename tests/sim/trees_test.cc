@@ -289,6 +289,32 @@ TEST_F(Trees, AFileInTheTrashGetsItsLastWritesFromSlowChunkservers) {
   EXPECT_EQ(trash->entries[0].size, 14u);
 }
 
+// The mount remembers that the directory had no trash, so the removal does not wait for the data.
+TEST_F(Trees, AClosedFileInAMovedDirectoryGetsItsDataInTheTrash) {
+  start();
+  change(SetTreeOp{.trash_ms = 600'000});
+  simulator().run_for(2s);
+  const InodeId moved =
+      on<Entry>(0, [](FS& fs) { return fs.make_directory(kRootInode, "d", 0755, {}); })->attributes.inode;
+  const auto create = [&] { return *on<HandleId>(0, [&](FS& fs) { return start_file(fs, moved, "a", "first"); }); };
+  const auto unlink = [&](FS& fs) { return fs.unlink(moved, "a"); };
+  create();
+  ASSERT_TRUE(on<void>(0, unlink));
+  ASSERT_TRUE(on<void>(1, [&](FS& fs) { return fs.rename(kRootInode, "d", top_, "d", 0); }));
+  const HandleId handle = create();
+  for (size_t i = 0; i < 3; ++i)
+    cluster_->server(i).pause();
+  ASSERT_TRUE(on<void>(0, [&](FS& fs) { return write_and_close(fs, handle, "first and last"); }));
+  simulator().run_for(300ms);
+  ASSERT_TRUE(on<void>(0, unlink, 200ms));
+  for (size_t i = 0; i < 3; ++i)
+    cluster_->server(i).resume();
+  simulator().run_for(30s);
+  auto trash = on<ListTrashReply>(0, [&](FS& fs) { return ask_about_trees(fs, top_, ListTrashRequest{}); });
+  ASSERT_TRUE(trash && trash->entries.size() == 1);
+  EXPECT_EQ(trash->entries[0].size, 14U);
+}
+
 TEST_F(Trees, AnIdleMountReturnsItsPartOfAQuota) {
   start();
   change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});
