@@ -58,6 +58,12 @@ declare -A sound=()  # tests that pass without mutations; the others prove nothi
 bad=()
 noticed=0
 
+# A run takes hours, so each bad mutation is printed immediately, and again at the end.
+report_bad() {
+  printf 'BAD       %s\n' "$1"
+  bad+=("$1")
+}
+
 try() {
   local patch=$1 name test preset
   name=$(basename "$patch" .patch)
@@ -65,17 +71,17 @@ try() {
   preset=$(field "$patch" Preset)
   preset=${preset:-release}
   if [ -z "${sound[$preset $test]:-}" ]; then
-    build "$preset" "$test" || { bad+=("$name: the tree does not build"); return; }
-    run_test "$preset" "$test" || { tail -n 40 test.log >&2; bad+=("$name: '$test' fails without the mutation"); return; }
+    build "$preset" "$test" || { report_bad "$name: the tree does not build"; return; }
+    run_test "$preset" "$test" || { tail -n 40 test.log >&2; report_bad "$name: '$test' fails without the mutation"; return; }
     sound[$preset $test]=yes
   fi
-  git apply "$patch" || { bad+=("$name: does not apply"); return; }
+  git apply "$patch" || { report_bad "$name: does not apply"; return; }
   if ! build "$preset" "$test"; then
-    bad+=("$name: does not build")
+    report_bad "$name: does not build"
   elif [ "$preset" != release ] && ! { build release "$test" && run_test release "$test"; }; then
-    bad+=("$name: fails without a sanitizer, too ($test)")
+    report_bad "$name: fails without a sanitizer, too ($test)"
   elif run_test "$preset" "$test"; then
-    bad+=("$name: nothing noticed ($test)")
+    report_bad "$name: nothing noticed ($test)"
   else
     printf 'noticed   %s (%s, status %d)\n' "$name" "$test" $?
     noticed=$((noticed + 1))
