@@ -455,7 +455,6 @@ def newer_data_that_returns_late_is_not_given_up_unasked(cluster):
         remove = [CAIRN, "server", "remove", server, "--force", "--master", cluster.masters()]
         wait_for("the removal", lambda remove=remove: run(remove, check=False).returncode == 0)
     wait_for("one chunkserver to be enough", lambda: restore_finished(cluster))
-    wait_for("the record to lose the removed copies", lambda: cluster.status()["chunks"]["single_copy"] == 1)
     cluster.up()
     wait_for("the newer copies to be reported", lambda: check_of(cluster)["stale_replicas"] >= 2)
     refused = metadata("accept", "--master", cluster.masters(), check=False)

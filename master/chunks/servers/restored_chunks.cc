@@ -46,6 +46,15 @@ bool has_snapshot_until(const Machine& machine, int64_t wall_ns) {
   return machine.read(ReadMode::kMemoryOnly, find).value_or(true);
 }
 
+// Whether one of the servers was removed, and the background work has yet to take its replicas out of the records.
+bool names_removed_server(const Machine& machine, const std::vector<ServerId>& servers) {
+  return machine.counters().work > 0 && std::ranges::any_of(servers, [&machine](ServerId server) {
+           if (machine.server(server)) return false;
+           const Result<std::vector<ChunkEntry>> named = machine.chunks_on(server, {}, 1);
+           return named && !named->empty();
+         });
+}
+
 Error not_finished() {
   return Error(ErrorCode::kOverload, "the metadata was restored: some chunkservers have not reported their chunks yet");
 }
@@ -74,11 +83,19 @@ std::vector<ServerId> RestoredChunks::not_reported() const {
 }
 
 // Copies may be on any server, also on one that was added after the dump was made. So all known servers must report,
-// and others get some time to register. Administrators remove servers that are lost for good.
+// and others get some time to register. Administrators remove servers that are lost for good. The records must lose
+// their replicas first: if such a server returned later, a replica with newer data would count as equal to the others.
 Task<void> RestoredChunks::run() {
   TimePoint earliest = room_.now() + std::chrono::milliseconds(room_.options.restore_wait_ms);
+  const std::vector<ServerId> expected = not_reported();
   while (room_.restoring()) {
-    if (room_.now() >= earliest && not_reported().empty()) {
+    bool is_ready = room_.now() >= earliest && not_reported().empty();
+    if (is_ready) {
+      auto ask = [expected](Machine& machine) -> Result<bool> { return names_removed_server(machine, expected); };
+      const Result<bool> names_one = co_await room_.look(std::move(ask));
+      is_ready = !names_one.value_or(true) && not_reported().empty();
+    }
+    if (is_ready) {
       // The dump lists earlier backups, which its masters have deleted since. If this fails, Backups repeats it.
       (void)co_await drop_lost_backups(&room_);
       Result<ReplyBody> finished = co_await room_.core.propose(FinishRestore{});

@@ -126,6 +126,21 @@ TEST_F(RestoredChunksTest, DisksThatReturnLateBringTheirChunksToAnyServer) {
   bring(files[2], 3, true);
 }
 
+// If the server returned in between, its replica would count without a comparison of the versions.
+TEST_F(RestoredChunksTest, NothingIsUsedWhileTheRecordsNameARemovedServer) {
+  const SimServers::File file = servers_.write("f");
+  take_export();
+  servers_[2].kill();
+  restore();
+  SimClient client(servers_.master, "after it");
+  servers_.run_for(20s);
+  ASSERT_TRUE(client.ask(RemoveServerRequest{.server = ServerId{2}, .force = true}));
+  for (int step = 0; step < 500 && !status(client).finished; ++step)
+    servers_.run_for(10ms);
+  EXPECT_TRUE(status(client).finished);
+  EXPECT_EQ(servers_.record(file.chunk).replicas.size(), 2U);
+}
+
 TEST_F(RestoredChunksTest, ANewLeaderAcceptsOnlyAfterTheReports) {
   servers_.write("f");
   take_export();
