@@ -328,6 +328,22 @@ def snapshots_and_clones_outlast_their_source(cluster):
         assert_consistent(cluster)
 
 
+def snapshots_return_with_a_volume_that_was_moved_aside(cluster):
+    """The reaper works in the order of the names, so the last entry ends its pass."""
+    with plugins(cluster, 0) as (controller,):
+        top = f"{controller.mount}/csi"
+        for name in ("moved", "never-taken"):
+            controller.CreateSnapshot(name=name, source_volume_id=controller.create(name).volume_id)
+            os.utime(f"{top}/_snapshots/{name}", (0, 0), follow_symlinks=False)
+        controller.kill()
+        cairn("snapshot", "delete", f"{top}/default/never-taken", "never-taken")
+        os.rename(f"{top}/default/moved", f"{top}/default/aside")
+        controller.start()
+        wait_for("the reaper", lambda: "_snapshots/never-taken" not in leftovers(controller))
+        os.rename(f"{top}/default/aside", f"{top}/default/moved")
+        controller.create("restored", snapshot="moved")
+
+
 def a_clone_is_as_safe_as_an_empty_volume_of_its_class(cluster):
     with plugins(cluster, 0) as (controller,):
         scratch, lowered = (controller.create(name, goal=goal).volume_id for name, goal in (("scratch", "1"), ("lowered", "3")))
@@ -525,5 +541,5 @@ if __name__ == "__main__":
     assert os.path.exists(f"{BIN}/cairn-csi"), "cairn-csi was not built: run deploy/install-deps.sh --csi, then cmake"
     main([describes_itself, volumes_have_their_sizes_and_settings, snapshots_and_clones_outlast_their_source,
           only_the_first_volume_freezes_the_mounts, a_class_limits_the_rates_of_its_volumes, a_clone_is_as_safe_as_an_empty_volume_of_its_class,
-          one_node_writes_at_a_time, a_group_changes_the_files_only_once, killed_calls_leave_nothing,
+          one_node_writes_at_a_time, a_group_changes_the_files_only_once, killed_calls_leave_nothing, snapshots_return_with_a_volume_that_was_moved_aside,
           a_broken_mount_starts_no_pod, the_certificates_of_a_cluster_are_not_replaced_by_foreign_ones, the_quick_start_needs_no_grpc])

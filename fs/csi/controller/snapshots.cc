@@ -137,10 +137,12 @@ Result<void> Snapshots::reap(const std::string& name) {
   if (!entry) return entry.code() == ErrorCode::kNotFound ? Result<void>() : entry.error();
   const std::string path = layout_.path_of(kSnapshotIndexName) + '/' + name;
   if (!is_marked && is_recent(path)) return {};
+  const Result<MountedDirectory> volume = open_volume(*entry);
   Result<void> gone;
   if (is_marked) {
-    const Result<MountedDirectory> volume = open_volume(*entry);
     gone = volume ? delete_snapshot(*volume, id) : volume.error();
+  } else if (!volume) {  // an administrator may have moved it aside, and can bring it back
+    return volume.code() == ErrorCode::kNotFound ? Result<void>() : volume.error();
   } else if (const Result<VolumeSnapshot> snapshot = find(id); snapshot) {
     return {};
   } else {
