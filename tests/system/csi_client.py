@@ -50,8 +50,8 @@ class Refused(Exception):
 class Client:
     """Has a function for each method, such as client.DeleteVolume(id="default/a")."""
 
-    def __init__(self, socket):
-        self.socket = socket
+    def __init__(self, socket, timeout=180):
+        self.socket, self.timeout = socket, timeout
 
     def __getattr__(self, name):
         if name not in methods():
@@ -63,7 +63,7 @@ class Client:
         """Each call has its own connection, because tests restart the server."""
         with grpc.insecure_channel(f"unix:{self.socket}", [("grpc.use_local_subchannel_pool", 1)]) as channel:
             try:
-                return channel.unary_unary(path)(message, timeout=180)
+                return channel.unary_unary(path)(message, timeout=self.timeout)
             except grpc.RpcError as error:
                 raise Refused(path, error) from None
 

@@ -1,13 +1,15 @@
 """The node plugin of cairn-csi hands claims over, offers those that no pod uses, and applies fsGroup."""
 
 import concurrent.futures
+import contextlib
 import errno
 import os
 import signal
 import subprocess
+import threading
 import time
 
-from csi_client import ONE_NODE, ONE_POD, Refused
+from csi_client import ONE_NODE, ONE_POD, Client, Refused, capability
 from csi_plugins import plugins
 from local_cluster import main, run, wait_for
 from support.tree_tools import as_user, cairn, cairn_json, fails, read, refused, write
@@ -157,6 +159,28 @@ def a_claim_is_kept_until_its_volume_is_bound(cluster):
             old.kill()
             old.wait()
             tracer.communicate()
+
+
+def a_waiting_call_is_not_overtaken(cluster):
+    """Two calls time out while the mount is stopped, and the kubelet gives their pods up."""
+    def remove(pod):
+        with contextlib.suppress(Refused):
+            return node.NodeUnpublishVolume(volume_id=volume, path=f"{node.pods}/{pod}")
+
+    with plugins(cluster) as (controller, node):
+        volume = controller.create("v").volume_id
+        mount, impatient = int(cluster.mount_pids(node.mount)["pid"]), Client(node.socket, timeout=1)
+        cluster.stopped.add(mount)
+        os.kill(mount, signal.SIGSTOP)
+        for pod in ("first", "second"):
+            with contextlib.suppress(Refused):
+                impatient.NodePublishVolume(volume_id=volume, staging_target_path="/staging", volume_capability=capability(ONE_NODE),
+                                            target_path=f"{node.pods}/{pod}")
+        threading.Timer(1, os.kill, (mount, signal.SIGCONT)).start()
+        for pod in ("second", "first"):
+            wait_for("the pod's end", lambda pod=pod: remove(pod))
+        node.NodeUnstageVolume(volume_id=volume, path="/staging")
+        assert node.binds() == []
 
 
 def assert_refused(text, call, *arguments):
@@ -352,5 +376,5 @@ if __name__ == "__main__":
           a_claim_is_kept_until_its_volume_is_bound, the_controller_restores_from_the_trash_of_a_claimed_volume,
           static_volumes_at_the_top_are_offered, a_group_leaves_the_umask_alone, a_failed_change_of_the_group_keeps_the_acls_of_users,
           an_interrupted_change_by_0_4_0_loses_its_acls, the_acls_of_0_4_0_are_removed_once, a_volume_changes_hands_safely,
-          only_a_new_pod_restores_the_group],
+          only_a_new_pod_restores_the_group, a_waiting_call_is_not_overtaken],
          only_by_name=[a_running_plugin_looks_again, a_covered_bind_causes_a_warning])

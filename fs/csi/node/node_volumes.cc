@@ -72,7 +72,9 @@ Result<void> NodeVolumes::prepare_writing(const std::string& volume, const Mount
 
 // The claim is taken here, and not when the volume is staged: a node that was cut off may have lost it since.
 Result<void> NodeVolumes::publish(const std::string& volume, const std::string& target, const VolumeUse& use) {
-  const Result<OperationLocks::Lock> lock = locks_.take({"volume " + volume, target});
+  // The target comes first. Otherwise unpublish() could overtake a call that has timed out, whose bind would then stay.
+  const Result<OperationLocks::Lock> place = locks_.take({target}, std::chrono::seconds(0));
+  const Result<OperationLocks::Lock> lock = place ? locks_.take({"volume " + volume}) : place.error();
   const Result<MountedDirectory> content = lock ? layout_.open_content(volume) : lock.error();
   const Result<OperationLocks::Lock> alone = content ? lock_directory(*content) : content.error();
   if (!alone) return alone.error();
