@@ -203,12 +203,17 @@ def a_volume_changes_hands_safely(cluster):
         unsynced_data_keeps_the_claim(a, volume)
         for node in (b, a):  # the volume has become ReadWriteMany
             write(node.publish(volume, "many", context={"writers": "node"}) + "/file")
+        shared = content(controller.create("shared").volume_id)
+        a.unpublish(shared, a.publish(shared, "restore", ONE_NODE))
+        write(f"{b.mount}{shared}/file")
 
 
 def a_replaced_pod_never_writes_again(a, b, volume):
     old = a.publish(volume, "old", ONE_NODE)
     cairn("claim", "offer", old)  # as if the node were cut off
     b.unpublish(volume, b.publish(volume, "new", ONE_NODE))
+    path = volume if volume.startswith("/") else content(volume)
+    b.unpublish(path, b.publish(path, "backup", readonly=True))
     for pod in ("old", "next"):
         assert_refused(old, a.publish, volume, pod, ONE_NODE)
     with fails(errno.EROFS):

@@ -81,9 +81,9 @@ Result<void> VolumeClaims::take(const std::string& volume, const MountedDirector
                                        ": delete the pod that still has it at " + *writer);
   }
   Result<void> done;
-  if (is_static(volume) && !own) {
-    done = check_below(volume, content);
-    if (done) done = note_takeover(content, foreign);
+  if (!own) {
+    if (is_static(volume)) done = check_below(volume, content);
+    if (done) done = note_takeover(content, foreign);  // a pod can use any volume as a static one, by its path
     if (!done) return done;
   }
   done = change_claim(content, ClaimChange::kTake);

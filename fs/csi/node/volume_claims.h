@@ -28,7 +28,7 @@ class VolumeClaims {
  private:
   std::optional<std::string> find_writer(const MountedDirectory& content) const;
   Result<void> check_below(const std::string& volume, const MountedDirectory& content) const;
-  // The file that exists if this node took a static volume from a mount that had not released it.
+  // The file that exists if this node took a volume from a mount that had not released it.
   Result<std::string> takeover_file(const MountedDirectory& content) const;
   Result<void> note_takeover(const MountedDirectory& content, bool takes_over) const;
 
