@@ -249,6 +249,26 @@ def unsynced_data_keeps_the_claim(a, volume):
     a.unpublish(volume, pod)
 
 
+def nested_directories_fail_over_together(cluster):
+    with plugins(cluster, 2) as (controller, a, b):
+        os.makedirs(f"{controller.mount}/app/db")
+        outer, inner = a.publish("/app", "outer", ONE_NODE), a.publish("/app/db", "inner", ONE_NODE)
+        for pod in (outer, inner):
+            assert_refused("nested", b.publish, "/app", "outer", ONE_NODE)
+            write(f"{inner}/file")
+            cairn("claim", "offer", pod)  # as if the node were cut off
+        for volume in ("/app/db", "/app"):
+            pod = b.publish(volume, "new", ONE_NODE)
+            write(f"{pod}/file")
+            b.unpublish(volume, pod)
+        a.unpublish("/app", outer)
+        assert_refused(inner, a.publish, "/app", "next", ONE_NODE)
+        with fails(errno.EROFS):
+            write(f"{inner}/file")
+        a.unpublish("/app/db", inner)
+        write(a.publish("/app", "next", ONE_NODE) + "/db/file")
+
+
 def a_running_plugin_looks_again(cluster):
     with plugins(cluster) as (controller, node):
         volume = controller.create("v").volume_id
@@ -381,5 +401,5 @@ if __name__ == "__main__":
           a_claim_is_kept_until_its_volume_is_bound, the_controller_restores_from_the_trash_of_a_claimed_volume,
           static_volumes_at_the_top_are_offered, a_group_leaves_the_umask_alone, a_failed_change_of_the_group_keeps_the_acls_of_users,
           an_interrupted_change_by_0_4_0_loses_its_acls, the_acls_of_0_4_0_are_removed_once, a_volume_changes_hands_safely,
-          only_a_new_pod_restores_the_group, a_waiting_call_is_not_overtaken],
+          only_a_new_pod_restores_the_group, a_waiting_call_is_not_overtaken, nested_directories_fail_over_together],
          only_by_name=[a_running_plugin_looks_again, a_covered_bind_causes_a_warning])

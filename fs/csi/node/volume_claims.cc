@@ -1,10 +1,12 @@
 #include "fs/csi/node/volume_claims.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <fcntl.h>
 #include <filesystem>
 #include <fmt/core.h>
 #include <unistd.h>
+#include <utility>
 #include <vector>
 
 #include "common/runtime/owned_file.h"
@@ -22,6 +24,25 @@ Error nested_claim(const std::string& host, const std::string& path) {
   return Error(ErrorCode::kBusy, fmt::format("{} has claimed {}, and nested claims lock both nodes out: stop the pod "
                                              "there. If there is none, see 'cairn claim list'",
                                              host, path));
+}
+
+// The claim would apply to all pods of this node, also to one that has missed its successor's changes.
+Error replaced_writer(const std::string& host, const std::string& bind) {
+  return Error(ErrorCode::kBusy, "only one node may write to the volume, and it has moved to " + host +
+                                     ": delete the pod that still has it at " + bind);
+}
+
+bool covers(const ClaimInfo& outer, const ClaimInfo& inner) {
+  return outer.path.empty() || (inner.path + '/').starts_with(outer.path + '/');
+}
+
+// The highest claim that covers the directory's own one, and all claims below that. `claims` are sorted by path.
+std::vector<ClaimInfo> nest_of(std::vector<ClaimInfo> claims, InodeId directory) {
+  const auto own = std::ranges::find(claims, directory, &ClaimInfo::directory);
+  if (own == claims.end()) return {};
+  const ClaimInfo top = *std::ranges::find_if(claims, [&](const ClaimInfo& claim) { return covers(claim, *own); });
+  std::erase_if(claims, [&](const ClaimInfo& claim) { return !covers(top, claim); });
+  return claims;
 }
 
 // Whether the static volume is the directory of a namespace, or lies above one.
@@ -68,18 +89,41 @@ Result<void> VolumeClaims::note_takeover(const MountedDirectory& content, bool t
   return file ? Result<void>() : errno_error(*path);
 }
 
+// A writer needs all nested claims. The highest one comes first, so only one of two competing nodes gets any.
+Result<void> VolumeClaims::take_nested(const MountedDirectory& content) const {
+  const Result<uint64_t> inode = inode_of(content);
+  const Result<MountedDirectory> root = inode ? layout_.open_root() : inode.error();
+  Result<std::vector<ClaimInfo>> all = root ? list_claims(*root, WhoseClaims::kAllMounts) : root.error();
+  if (!all) return all.code() == ErrorCode::kNotSupported ? Result<void>() : all.error();  // 0.4.0
+  const std::vector<ClaimInfo> nest = nest_of(std::move(*all), InodeId(*inode));
+  if (nest.size() < 2 || covers_volumes('/' + nest.front().path, layout_.directory())) return {};
+  std::vector<MountedDirectory> directories;
+  for (const ClaimInfo& claim : nest) {
+    if (claim.own) continue;
+    if (!claim.offered && claim.sessions > 0) return nested_claim(claim.host, '/' + claim.path);
+    Result<MountedDirectory> directory = root->below(claim.path);
+    if (!directory) return directory.error();
+    if (const std::optional<std::string> writer = find_writer(*directory)) return replaced_writer(claim.host, *writer);
+    directories.push_back(std::move(*directory));
+  }
+  Result<void> done;
+  for (const MountedDirectory& directory : directories) {
+    if (done) done = note_takeover(directory, true);
+    if (done) done = change_claim(directory, ClaimChange::kTake);
+  }
+  return done;
+}
+
 Result<void> VolumeClaims::take(const std::string& volume, const MountedDirectory& content) const {
+  if (Result<void> nested = is_static(volume) ? take_nested(content) : Result<void>(); !nested) return nested;
   const Result<TreeInfoReply> settings = content.settings();
   if (!settings) return settings.error();
   const std::optional<ClaimInfo>& claim = settings->claim;
   const bool own = claim && claim->own, foreign = claim && !own;
   if (const std::optional<ClaimInfo> above = claim ? foreign_claim_above(content) : std::nullopt)
     return nested_claim(above->host, above->path);
-  // The claim would apply to all pods of this node, also to one that has missed its successor's changes.
-  if (const std::optional<std::string> writer = foreign ? find_writer(content) : std::nullopt) {
-    return Error(ErrorCode::kBusy, "only one node may write to the volume, and it has moved to " + claim->host +
-                                       ": delete the pod that still has it at " + *writer);
-  }
+  if (const std::optional<std::string> writer = foreign ? find_writer(content) : std::nullopt)
+    return replaced_writer(claim->host, *writer);
   Result<void> done;
   if (!own) {
     if (is_static(volume)) done = check_below(volume, content);

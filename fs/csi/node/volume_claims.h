@@ -28,6 +28,8 @@ class VolumeClaims {
  private:
   std::optional<std::string> find_writer(const MountedDirectory& content) const;
   Result<void> check_below(const std::string& volume, const MountedDirectory& content) const;
+  // If the directory's claim is nested with others, takes all of them. kBusy while one of them is in use.
+  Result<void> take_nested(const MountedDirectory& content) const;
   // The file that exists if this node took a volume from a mount that had not released it.
   Result<std::string> takeover_file(const MountedDirectory& content) const;
   Result<void> note_takeover(const MountedDirectory& content, bool takes_over) const;
