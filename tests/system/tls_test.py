@@ -313,6 +313,12 @@ def whoever_is_shut_out_is_out(cluster):
     wait_logged(lambda: log_of(cluster, "master"), "rpc.revoked", "/client/guest is not signed")
     wait_logged(lambda: mount_log(cluster, mnt), "rpc.shut_out", "/client/guest is not signed")
     assert is_refused(), "it makes files again"
+    began, record = time.monotonic(), cluster.mount_pids(mnt)
+    log = pathlib.Path(record["log_file"])
+    before = log.read_text().count("renewal_failed")
+    os.kill(int(record["pid"]), signal.SIGKILL)
+    wait_logged(log.read_text, "client.not_resumed")
+    assert log.read_text().count("renewal_failed") - before < 10 * (time.monotonic() - began + 1), "the next process floods the log"
     # Servers and clients with certificates from the new CA can connect again.
     wait_for("the chunkservers", lambda: sum(s["alive"] for s in cluster.status()["servers"]) == 3)
     with open(os.path.join(cluster.mount(), "file"), "wb") as f:

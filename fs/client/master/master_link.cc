@@ -405,6 +405,9 @@ Task<void> MasterLink::renew_once() {
     if (!reply) {
       log_warning("client.renewal_failed", "session={} error={}", session_, quoted(reply.error().message()));
       renew_now_ = telling;  // other clients wait until the new leader has the report
+      // A refusal takes no time, and wait_valid() would ask again immediately.
+      if (!is_masters_trouble(reply.code()) && reply.code() != ErrorCode::kSessionEnded)
+        (void)co_await tasks_.sleep_for(kRenewPeriodMin);
       co_return;
     }
     clock_.answered(asked, world_.clock().now(), reply->now);
