@@ -257,9 +257,10 @@ def a_class_limits_the_rates_of_its_volumes(cluster):
         refused("noadmin", "rate", "set", pod, "--changes-per-second", "none")
         with repeating(lambda: os.chmod(pod, 0o777)):
             wait_for("a wait", lambda: "rate_limit" in cairn("trace", node.mount, "--past", "--json"))
-        node.unpublish(volume, pod)
         controller.DeleteVolume(id=volume)
         wait_for_leftovers(controller)
+        wait_for("the condition", lambda: "was removed" in node.NodeGetVolumeStats(volume_id=volume, path=pod).volume_condition.message)
+        node.unpublish(volume, pod)
         assert_consistent(cluster)
 
 

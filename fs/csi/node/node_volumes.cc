@@ -14,13 +14,14 @@ namespace cairn::csi_driver {
 namespace {
 
 constexpr std::chrono::milliseconds kSyncWait(10'000), kProbeWait(1800);
+constexpr char kRemoved[] = "the volume's directory was removed";
 
 VolumeState probe_volume(const std::string& target, bool writes) {
   struct statvfs space{};
   if (::statvfs(target.c_str(), &space) != 0) {
     if (errno == ENOTCONN)
       return {.trouble = "the node has lost its Cairn mount: delete the pod, so that it gets a new one"};
-    if (errno == ESTALE || errno == ENOENT) return {.trouble = "the volume's directory was removed"};
+    if (errno == ESTALE || errno == ENOENT) return {.trouble = kRemoved};
     return {.trouble = errno_error("the volume").context + ": see the log of the node's mount"};
   }
   const uint64_t block = space.f_frsize;
@@ -28,7 +29,9 @@ VolumeState probe_volume(const std::string& target, bool writes) {
                     .inodes = {space.f_files, space.f_files - space.f_ffree, space.f_favail}};
   const Result<MountedDirectory> directory = MountedDirectory::open(target, nullptr);
   const Result<TreeInfoReply> settings = directory ? directory->settings() : directory.error();
-  if (!settings) {
+  if (settings.failed_with(ErrorCode::kStale)) {
+    state.trouble = kRemoved;
+  } else if (!settings) {
     state.trouble = settings.error().context + ": see the log of the node's mount";
   } else if (writes && settings->claim && !settings->claim->own) {
     state.trouble = "the volume has moved to " + settings->claim->host + ", so this pod cannot write: delete it";
