@@ -507,6 +507,7 @@ curl() {
     case ${previous:-} in --output) output=$word ;; --data-binary) sent=${word#@} ;; esac
     previous=$word
   done
+  case $word in */statefulsets/*) word=statefulset ;; esac
   if [ -n "$sent" ]; then cp "$sent" "$(cut -d'"' -f14 "$sent")"; else cp "${word##*/}" "$output" 2>/dev/null; fi && echo 200 || echo 404
 }
 """
@@ -529,6 +530,11 @@ def the_certificates_of_a_cluster_are_not_replaced_by_foreign_ones(cluster):
         done = job(authority)
         assert done.returncode == 1 and text in done.stdout and read(f"{cluster.folder}/cairn-client") == before, done.stdout
     assert job("replaced").returncode == 0 and read(f"{cluster.folder}/cairn-client") != before
+    for role in ("master", "chunkserver", "client", "admin"):
+        os.unlink(f"{cluster.folder}/cairn-{role}")
+    for status, creates in ((b'{"readyReplicas": 3}', False), (b'{"replicas": 3}', True)):
+        write(f"{cluster.folder}/statefulset", status)
+        assert (job("missing").returncode == 0) == os.path.exists(f"{cluster.folder}/cairn-authority") == creates
 
 
 def the_quick_start_needs_no_grpc(cluster):

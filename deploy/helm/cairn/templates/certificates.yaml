@@ -33,6 +33,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "cairn.labels" (list $ "certificates") | nindent 4 }}
 rules:
+- {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ .Release.Name }}-master], verbs: [get]}
 - {apiGroups: [""], resources: [secrets], verbs: [create]}
 - apiGroups: [""]
   resources: [secrets]
