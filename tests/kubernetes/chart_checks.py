@@ -83,6 +83,17 @@ class Values(unittest.TestCase):
 
         self.assertEqual(given("", "cluster.local", False, "true"), given(None, None, "false", True))
 
+    def test_null_removes_a_key(self):
+        keys = ("storageClass.parameters.goal", "mount.nodeSelector.disk", "controller.podAnnotations.note")
+        self.assertEqual(Rendered().objects, Rendered(*(f"--set={key}=null" for key in keys)).objects)
+        self.assertEqual([], Rendered("--set=storageClass=null").of_kind("StorageClass"))
+
+    def test_names_may_be_numbers(self):
+        chart = Rendered("-n2027", values={"cluster": {"directory": 20270101}})
+        self.assertEqual({"2027"}, {one["subjects"][0]["namespace"] for one in chart.objects if "subjects" in one})
+        for part in ("node", "controller"):
+            self.assertIn("--directory=20270101", chart.containers(part)[0]["args"])
+
     def test_other_forms_of_values_still_work(self):
         Rendered(values={
             "imagePullSecrets": [{"name": "registry"}], "global": {"any": 1},

@@ -13,10 +13,8 @@ app.kubernetes.io/component: {{ last . }}
 {{/* The metadata of a part's pods. Takes (list $ "PART" VALUES_OF_THE_PART). */}}
 {{- define "cairn.podMetadata" -}}
 {{- $part := index . 1 }}
-{{- $annotations := ternary (dict "kubectl.kubernetes.io/default-container" "driver") dict (eq $part "controller") }}
-{{- range $key, $value := (last .).podAnnotations }}
-{{- $_ := set $annotations $key (include "cairn.text" $value) }}
-{{- end -}}
+{{- $defaults := ternary (dict "kubectl.kubernetes.io/default-container" "driver") dict (eq $part "controller") }}
+{{- $annotations := merge (include "cairn.texts" (last .).podAnnotations | fromJson) $defaults -}}
 labels: {{- include "cairn.labels" (list (first .) $part) | nindent 2 }}
 {{- with $annotations }}
 annotations: {{ toJson . }}
@@ -32,6 +30,15 @@ annotations: {{ toJson . }}
 {{- else }}
 {{- . }}
 {{- end }}
+{{- end }}
+
+{{/* A map with its values as text, in JSON. As usual in Helm, null removes a key. */}}
+{{- define "cairn.texts" -}}
+{{- $texts := dict }}
+{{- range $key, $value := . }}
+{{- if not (kindIs "invalid" $value) }}{{ $_ := set $texts $key (include "cairn.text" $value) }}{{ end }}
+{{- end }}
+{{- toJson $texts }}
 {{- end }}
 
 {{/* Takes (list $ "KEY_OF_PRIORITY_CLASSES"). */}}
@@ -50,10 +57,7 @@ imagePullPolicy: {{ .Values.imagePullPolicy }}
 {{/* Where a part runs. Takes (list $ VALUES_OF_THE_PART). */}}
 {{- define "cairn.placement" -}}
 imagePullSecrets: {{ toJson (first .).Values.imagePullSecrets }}
-{{- $labels := dict }}
-{{- range $key, $value := (last .).nodeSelector }}
-{{- $_ := set $labels $key (include "cairn.text" $value) }}
-{{- end }}
+{{- $labels := include "cairn.texts" (last .).nodeSelector | fromJson }}
 nodeSelector: {{ toJson (set $labels "kubernetes.io/os" "linux") }}
 enableServiceLinks: false
 {{- end }}

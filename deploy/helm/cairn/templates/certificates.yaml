@@ -49,7 +49,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "cairn.labels" (list $ "certificates") | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
-subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}]
+subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}]
 ---
 apiVersion: batch/v1
 kind: Job

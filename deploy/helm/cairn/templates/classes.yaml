@@ -23,8 +23,8 @@ provisioner: {{ $.Values.driver }}
 allowVolumeExpansion: true
 reclaimPolicy: {{ .reclaimPolicy }}
 parameters:
-  {{- range $key, $value := .parameters }}
-  {{ $key }}: {{ include "cairn.text" $value | quote }}
+  {{- range $key, $value := include "cairn.texts" .parameters | fromJson }}
+  {{ $key }}: {{ quote $value }}
   {{- end }}
 {{- if include "cairn.hasSnapshots" $ }}
 ---

@@ -31,7 +31,7 @@ metadata:
   name: {{ $global }}
   labels: {{- include "cairn.labels" (list $ "controller") | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $global }}}
-subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}]
+subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}]
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -61,7 +61,7 @@ spec:
       - name: driver
         {{- include "cairn.image" $ | nindent 8 }}
         command: [with-cairn, $(CAIRN_MASTERS), /mnt/cairn, cairn-csi, --controller, --driver={{ .Values.driver }}]
-        args: [--mount=/mnt/cairn, --directory={{ .Values.cluster.directory }}, --socket=/csi/csi.sock]
+        args: [--mount=/mnt/cairn, --directory={{ include "cairn.text" .Values.cluster.directory }}, --socket=/csi/csi.sock]
         env:
         {{- include "cairn.clientEnvironment" $ | nindent 8 }}
         - {name: CAIRN_MOUNT_OPTIONS, value: "nosuid,nodev,noatime,cache=128MiB,mount_timeout=600"}

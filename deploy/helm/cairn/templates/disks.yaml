@@ -75,7 +75,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata: {{- include "cairn.diskHook" $ | nindent 2 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .Release.Name }}-disks}
-subjects: [{kind: ServiceAccount, name: {{ .Release.Name }}-disks, namespace: {{ .Release.Namespace }}}]
+subjects: [{kind: ServiceAccount, name: {{ .Release.Name }}-disks, namespace: {{ quote .Release.Namespace }}}]
 ---
 apiVersion: batch/v1
 kind: Job

@@ -11,10 +11,7 @@ spec:
   selector: {{- include "cairn.labels" (list $ "mount") | nindent 4 }}
   ports: [{name: metrics, port: {{ . }}}]
 {{- end }}
-{{- $labels := include "cairn.labels" (list $ "metrics") | fromYaml }}
-{{- range $key, $value := (.Values.metrics).serviceMonitorLabels }}
-{{- $_ := set $labels $key (include "cairn.text" $value) }}
-{{- end }}
+{{- $labels := merge (include "cairn.texts" (.Values.metrics).serviceMonitorLabels | fromJson) (include "cairn.labels" (list $ "metrics") | fromYaml) }}
 {{- if (.Values.metrics).serviceMonitor }}
 {{- if not $parts }}
 {{- fail "metrics.serviceMonitor has nothing to scrape: set metrics.mounts=true" }}

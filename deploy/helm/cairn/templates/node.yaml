@@ -23,7 +23,7 @@ spec:
         command: [cairn-csi, --node=$(NODE), --driver={{ .Values.driver }}]
         args:
         - --mount={{ $parent }}/mnt
-        - --directory={{ .Values.cluster.directory }}
+        - --directory={{ include "cairn.text" .Values.cluster.directory }}
         - --socket={{ $sockets }}/csi.sock
         - --register=/registry/{{ .Values.driver }}-reg.sock
         env: [{name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]

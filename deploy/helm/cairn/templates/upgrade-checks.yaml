@@ -14,7 +14,7 @@ no {{ last . }} is ready, so Kubernetes would replace one pod and wait for it fo
 
 {{- with lookup "apps/v1" "DaemonSet" .Release.Namespace (printf "%s-node" .Release.Name) }}
 {{- $node := first .spec.template.spec.containers }}
-{{- $wanted := list (printf "--driver=%s" $.Values.driver) (printf "--directory=%s" $.Values.cluster.directory) }}
+{{- $wanted := list (printf "--driver=%s" $.Values.driver) (printf "--directory=%s" (include "cairn.text" $.Values.cluster.directory)) }}
 {{- range concat $node.command $node.args }}
 {{- if and (regexMatch "^--(driver|directory)=" .) (not (has . $wanted)) }}
 {{- fail (printf "the existing volumes need %s: do not change driver or cluster.directory" .) }}
