@@ -192,6 +192,19 @@ def an_interrupted_restore_loses_nothing(cluster):
     assert sum(name.startswith("new") for _, _, names in os.walk(mount) for name in names) == 600
 
 
+def shortened_names_keep_whole_characters(cluster):
+    (mount,) = start(cluster)
+    tree, name = make_directory(f"{mount}/tree"), "xx" + "\u20ac" * 84
+    cairn("trash", "set", tree, "1d")
+    write(f"{tree}/{name}")
+    cairn("snapshot", "create", tree, name)
+    os.unlink(f"{tree}/{name}")
+    write(f"{tree}/{name}")
+    cairn("trash", "restore", tree, "--keep-both", "--all")
+    cairn("snapshot", "restore", f"{tree}/.snapshots/{name}/{name}")
+    assert len([found.decode() for found in os.listdir(tree.encode())]) == 3
+
+
 def a_rollback_is_not_alone(cluster):
     one, two = start(cluster, 2)
     tree, names = make_directory(f"{one}/tree"), {str(i) for i in range(40)}
@@ -447,6 +460,6 @@ def owners_and_exports_limit_access(cluster):
 if __name__ == "__main__":
     main([a_snapshot_keeps_everything, diff_names_each_change, clones_and_restores_equal_the_original, an_interrupted_restore_loses_nothing,
           a_rollback_keeps_the_settings_below, a_refused_rollback_leaves_nothing, a_snapshot_follows_a_lower_goal_and_the_command_says_so,
-          a_rollback_is_not_alone, a_rollback_moves_no_export_or_mountpoint_aside,
+          a_rollback_is_not_alone, a_rollback_moves_no_export_or_mountpoint_aside, shortened_names_keep_whole_characters,
           a_snapshot_is_one_instant, a_schedule_survives_a_failover, a_snapshot_waits_for_a_stopped_mount, owners_and_exports_limit_access],
          only_by_name=[a_stopped_mount_delays_a_snapshot_until_its_session_ends])

@@ -16,6 +16,7 @@
 #include "fs/admin/files/mounted_file.h"
 #include "fs/admin/mounts/mount_tools.h"
 #include "fs/admin/trees/mounted_directory.h"
+#include "fs/admin/trees/short_name.h"
 #include "fs/fuse/tree_ioctl.h"
 
 namespace cairn {
@@ -34,7 +35,7 @@ class Unfinished {
  public:
   explicit Unfinished(const std::filesystem::path& to)
       : path_(to.parent_path() /
-              ("." + to.filename().string().substr(0, 200) + ".clone-" + std::to_string(::getpid()))) {
+              ("." + short_name(to.filename().string(), 200) + ".clone-" + std::to_string(::getpid()))) {
     int ends[2];
     if (::pipe2(ends, O_CLOEXEC) != 0) return;
     watcher_ = ::fork();

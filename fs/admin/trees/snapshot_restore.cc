@@ -20,6 +20,7 @@
 #include "fs/admin/trees/clones.h"
 #include "fs/admin/trees/mount_borders.h"
 #include "fs/admin/trees/mounted_directory.h"
+#include "fs/admin/trees/short_name.h"
 
 namespace cairn {
 
@@ -50,7 +51,7 @@ bool is_real_directory(const std::filesystem::path& name) {
 // `stem`, or `stem` with a number: a name that none of the directories has.
 std::string unused_name(const std::string& stem, std::initializer_list<std::filesystem::path> directories) {
   for (int number = 1;; ++number) {
-    const std::string name = stem.substr(0, kStemBytesMax) + (number == 1 ? "" : fmt::format("-{}", number));
+    const std::string name = short_name(stem, kStemBytesMax) + (number == 1 ? "" : fmt::format("-{}", number));
     if (std::ranges::none_of(directories,
                              [&](const std::filesystem::path& directory) { return name_is_taken(directory / name); }))
       return name;
@@ -58,7 +59,7 @@ std::string unused_name(const std::string& stem, std::initializer_list<std::file
 }
 
 std::filesystem::path sibling_for_previous(const std::filesystem::path& live, const std::string& snapshot) {
-  const std::string stem = live.filename().string().substr(0, kStemBytesMax / 2) + ".before-" + snapshot;
+  const std::string stem = short_name(live.filename().string(), kStemBytesMax / 2) + ".before-" + snapshot;
   return live.parent_path() / unused_name(stem, {live.parent_path()});
 }
 

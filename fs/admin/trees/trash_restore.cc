@@ -19,6 +19,7 @@
 #include "fs/admin/files/inode_number.h"
 #include "fs/admin/progress.h"
 #include "fs/admin/trees/clones.h"
+#include "fs/admin/trees/short_name.h"
 
 namespace cairn {
 
@@ -79,7 +80,7 @@ TrashNode plan_restore(const TrashSelection& selection, const TrashRestoreOption
 std::string restored_name(const std::string& name, int attempt) {
   if (attempt == 0) return name;
   const std::string suffix = attempt == 1 ? ".restored" : fmt::format(".restored-{}", attempt);
-  return name.substr(0, NAME_MAX - suffix.size()) + suffix;
+  return short_name(name, NAME_MAX - suffix.size()) + suffix;
 }
 
 // Whether a name that the node needs is taken, in the directory or below it.
