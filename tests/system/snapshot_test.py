@@ -255,8 +255,10 @@ def a_rollback_keeps_the_settings_below(cluster):
     assert [path for path in (outside, *others) if "7d" in cairn("trash", "get", path).replace(mount, "")] == others
     assert "no schedule" in cairn("snapshot", "schedule", f"{home}.before-s/staff/alice")
     os.renames(f"{home}/staff", f"{home}/.restoring-t/staff")  # as after an interrupted rollback to another snapshot
-    roll_back()
-    assert "no schedule" in cairn("snapshot", "schedule", f"{home}.before-s-2/.restoring-t/staff/alice")
+    cairn("snapshot", "schedule", make_directory(f"{home}/.before-t/staff/alice"), "--every", "50y")
+    assert "not in the snapshot" not in roll_back()
+    for leftover in (".restoring-t", ".before-t"):
+        assert "no schedule" in cairn("snapshot", "schedule", f"{home}.before-s-2/{leftover}/staff/alice")
     assert_consistent(cluster)
 
 

@@ -22,10 +22,16 @@ bool have_same_owner(const MountedDirectory& one, const MountedDirectory& other)
   return ::fstat(one.descriptor(), &a) == 0 && ::fstat(other.descriptor(), &b) == 0 && a.st_uid == b.st_uid;
 }
 
+// The path that a directory had before earlier rollbacks moved it aside.
+std::string original_path(std::string path) {
+  while ((path.starts_with(kPreviousStem) || path.starts_with(kCloneStem)) && path.contains('/'))
+    path.erase(0, path.find('/') + 1);
+  return path;
+}
+
 }  // namespace
 
-Result<CarriedSettings> CarriedSettings::read(const MountedDirectory& live, const MountedDirectory& snapshot,
-                                              const std::string& clone_stem) {
+Result<CarriedSettings> CarriedSettings::read(const MountedDirectory& live, const MountedDirectory& snapshot) {
   Result<TreeInfoReply> found = live.subtrees();
   if (!found) return found.error();
   CarriedSettings settings;
@@ -33,7 +39,7 @@ Result<CarriedSettings> CarriedSettings::read(const MountedDirectory& live, cons
     if (std::exchange(subtree.settings.directory, {})) settings.irreplaceable_.push_back(subtree.path);
     if (!has_settings(subtree)) continue;
     // An interrupted rollback may have moved the directory aside. Its clone had the settings by then.
-    const bool in_clone = subtree.path.starts_with(clone_stem);
+    const bool in_clone = subtree.path.starts_with(kCloneStem);
     const std::string path = in_clone ? subtree.path.substr(subtree.path.find('/') + 1) : subtree.path;
     if (in_clone && live.below(path)) continue;
     Result<MountedDirectory> restored = snapshot.below(path);
@@ -46,7 +52,6 @@ Result<CarriedSettings> CarriedSettings::read(const MountedDirectory& live, cons
     settings.carried_[path] = subtree;
   }
   settings.live_ = std::move(*found);
-  settings.clone_stem_ = clone_stem;
   return settings;
 }
 
@@ -73,7 +78,8 @@ std::vector<std::string> CarriedSettings::leave(const MountedDirectory& previous
     const bool carried = carried_.contains(subtree.path);
     if (carried && subtree.limits && !live_.admin)
       stayed.push_back("the tracked usage of " + subtree.path + ": root can run 'cairn usage on' again");
-    if (has_settings(subtree) && !carried && !subtree.path.starts_with(clone_stem_)) {
+    const bool is_leftover = subtree.path.starts_with(kCloneStem) || carried_.contains(original_path(subtree.path));
+    if (has_settings(subtree) && !carried && !is_leftover) {
       stayed.push_back("the quota or the settings of " + subtree.path + ", which is not in the snapshot");
     } else if (subtree.settings.schedule) {
       Result<MountedDirectory> directory = previous.below(subtree.path);

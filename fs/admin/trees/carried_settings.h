@@ -12,12 +12,14 @@
 
 namespace cairn {
 
+// How the names of a rollback's two directories begin. An interrupted rollback leaves both behind.
+inline constexpr char kCloneStem[] = ".restoring-";
+inline constexpr char kPreviousStem[] = ".before-";
+
 class CarriedSettings {
  public:
-  // Changes nothing. kPermission if the user could not set them all. `clone_stem`: how the names of clones begin that
-  // interrupted rollbacks have left in `live`.
-  static Result<CarriedSettings> read(const MountedDirectory& live, const MountedDirectory& snapshot,
-                                      const std::string& clone_stem);
+  // Changes nothing. kPermission if the user could not set them all.
+  static Result<CarriedSettings> read(const MountedDirectory& live, const MountedDirectory& snapshot);
 
   // The subdirectories with an export, a claim or a mirror, which a clone cannot get. Masters up to 0.5.0 name none.
   const std::vector<std::string>& irreplaceable() const { return irreplaceable_; }
@@ -29,7 +31,6 @@ class CarriedSettings {
  private:
   TreeInfoReply live_;
   std::vector<std::string> irreplaceable_;
-  std::string clone_stem_;
   std::map<std::string, Subtree> carried_;  // by the path in the snapshot
 };
 

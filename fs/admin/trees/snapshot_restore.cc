@@ -29,7 +29,6 @@ namespace {
 constexpr size_t kStemBytesMax = NAME_MAX - 12;  // leaves space for a number
 constexpr auto kSameOwner = static_cast<uid_t>(-1);  // a user may set the group, but not the owner
 constexpr char kRollbackLock[] = ".restoring.lock";
-constexpr char kCloneStem[] = ".restoring-";
 constexpr char kNewcomers[] = "created-during-rollback";
 
 bool name_is_taken(const std::filesystem::path& name) {
@@ -59,7 +58,7 @@ std::string unused_name(const std::string& stem, std::initializer_list<std::file
 }
 
 std::filesystem::path sibling_for_previous(const std::filesystem::path& live, const std::string& snapshot) {
-  const std::string stem = short_name(live.filename().string(), kStemBytesMax / 2) + ".before-" + snapshot;
+  const std::string stem = short_name(live.filename().string(), kStemBytesMax / 2) + kPreviousStem + snapshot;
   return live.parent_path() / unused_name(stem, {live.parent_path()});
 }
 
@@ -246,7 +245,7 @@ Result<SnapshotRestored> replace_entries(const MountedDirectory& directory, cons
                                          const CarriedSettings& settings) {
   const int fd = directory.descriptor();
   const std::string clone = unused_name(kCloneStem + snapshot, {live, source});
-  const std::string previous = unused_name(".before-" + snapshot, {live, source});
+  const std::string previous = unused_name(kPreviousStem + snapshot, {live, source});
   // `previous` gets its name and its owner first: both need quota, which the clone may exceed.
   if (::mkdirat(fd, previous.c_str(), 0700) != 0) return errno_error(previous);
   const Result<MountedDirectory> aside = directory.below(previous);
@@ -296,7 +295,7 @@ Result<SnapshotRestored> restore_directory_in_place(const std::filesystem::path&
   if (!from) return from.error();
   if (!directory) return directory.error();
   const int fd = directory->descriptor();
-  Result<CarriedSettings> settings = CarriedSettings::read(*directory, *from, kCloneStem);
+  Result<CarriedSettings> settings = CarriedSettings::read(*directory, *from);
   if (!settings) return settings.error();
   Result<void> done = check_movable(fd, live);
   if (done) done = check_movable(from->descriptor(), source);
