@@ -278,6 +278,15 @@ def a_rollback_moves_no_export_or_mountpoint_aside(cluster):
     run(["rm", "-r", inner])  # its export has ended
     assert "mount them again" in cairn("snapshot", "restore", kept)
 
+    os.symlink("a", f"{tree}/db")
+    link = cairn("snapshot", "create", tree, "link").strip() + "/db"
+    os.unlink(f"{tree}/db")
+    for claimed in (make_directory(f"{tree}/db/data"), f"{tree}/db"):
+        cairn("claim", "release", f"{tree}/db/data")
+        cairn("claim", "take", claimed)
+        refused("is now a directory", "snapshot", "restore", link)
+    cairn("snapshot", "restore", link, "--force")
+
 
 def a_refused_rollback_leaves_nothing(cluster):
     (mount,) = start(cluster)

@@ -314,8 +314,21 @@ Result<SnapshotRestored> restore_directory_in_place(const std::filesystem::path&
   return restored;
 }
 
+// Whether a directory below this one has an export, a claim or a mirror. False if the user may not ask.
+bool has_protected_subdirectory(const std::filesystem::path& path) {
+  const Result<MountedDirectory> directory = MountedDirectory::open(path, nullptr);
+  const Result<TreeInfoReply> found = directory ? directory->subtrees() : directory.error();
+  const auto is_marked = [](const Subtree& subtree) { return subtree.settings.directory != InodeId(); };
+  return found && std::ranges::any_of(found->subtrees, is_marked);
+}
+
 Result<SnapshotRestored> restore_by_exchange(const std::filesystem::path& source, const std::filesystem::path& live,
-                                             const std::string& snapshot, const ShowProgress& progress) {
+                                             const std::string& snapshot, bool force, const ShowProgress& progress) {
+  if (!force && is_real_directory(live) && (is_protected(live) || has_protected_subdirectory(live))) {
+    return Error(ErrorCode::kBusy, live.string() +
+                                       " is now a directory, and would move aside with its exports, claims or "
+                                       "mirrors: add a path for the copy, or --force");
+  }
   const std::filesystem::path other = sibling_for_previous(live, snapshot);
   if (Result<void> cloned = clone_anything(source, other, progress); !cloned) return cloned.error();
   if (::renameat2(AT_FDCWD, other.c_str(), AT_FDCWD, live.c_str(), RENAME_EXCHANGE) != 0)
@@ -379,7 +392,7 @@ Result<SnapshotRestored> restore_snapshot(const std::string& typed, const std::s
   const Result<SnapshotRestored> restored =
       is_real_directory(source) && is_real_directory(target)
           ? restore_directory_in_place(source, target, place->name, force, progress)
-          : restore_by_exchange(source, target, place->name, progress);
+          : restore_by_exchange(source, target, place->name, force, progress);
   if (!restored.failed_with(ErrorCode::kQuota)) return restored;
   return Error(restored.code(), restored.error().context +
                                     "; a restore keeps the previous content: raise the limit, and run this again");
