@@ -10,10 +10,10 @@ import time
 from local_cluster import main, run, wait_for
 from support.system_calls import fallocate
 from support.tree_tools import (ALICE, BOB, KIB, MIB, STAFF, as_user, assert_consistent, assert_usage, cairn, cairn_json, count_tree, fails,
-                                make_directory, make_varied_tree, refused, repeating, start, write)
+                                make_directory, make_varied_tree, read, refused, repeating, start, write)
 
 WRITERS = 10
-KEEP_SIZE, PUNCH_HOLE = 1, 2
+KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE = 1, 2, 16
 
 
 def until_refused(step):
@@ -188,6 +188,20 @@ def reservations_are_limited(cluster):
     assert_consistent(cluster)
 
 
+def a_refused_zeroing_keeps_the_data(cluster):
+    mount, other = start(cluster, 2)
+    cairn("quota", "set", mount, "--bytes", "1M")
+    for mode, size in ((ZERO_RANGE, MIB), (ZERO_RANGE | KEEP_SIZE, 4)):
+        with open(f"{mount}/file", "wb", buffering=0) as f:
+            f.write(b"data")
+            with fails(errno.EDQUOT):
+                fallocate(f.fileno(), mode, 0, MIB + 1)
+            assert read(f"{other}/file") == b"data"
+            fallocate(f.fileno(), mode, 1, MIB - 1)
+            assert read(f"{other}/file") == b"d" + bytes(size - 1)
+            assert assert_usage(mount)["held_bytes"] == MIB - size
+
+
 def files_without_a_name_are_limited(cluster):
     one, two = start(cluster, 2)
     tree = make_directory(f"{one}/tree")
@@ -329,4 +343,4 @@ def du_equals_a_count(cluster):
 if __name__ == "__main__":
     main([ten_writers_meet_one_limit_exactly, every_call_that_adds_is_limited, hard_links_do_not_escape, a_new_limit_holds_for_a_busy_writer,
           reservations_are_limited, files_without_a_name_are_limited, clones_fit_the_quotas_of_all_owners, users_groups_and_soft_limits,
-          du_equals_a_count])
+          a_refused_zeroing_keeps_the_data, du_equals_a_count])

@@ -47,25 +47,32 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
   FileWriter& writer = client.files.writer(inode);
   const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
   if (!admitted) co_return admitted.error();
+  const StillWanted allowed = [&] { return client.handles.may_change(id, wanted, unseen); };
+  uint64_t remaining = length;
+  auto end = [&](uint64_t size) {
+    return keep_size ? size_with_reservation(size, offset + remaining) : offset + remaining;
+  };
+  auto allocate = [&](const StillWanted& paid) {
+    return without_offset(writer.allocate(offset, remaining, keep_size, paid));
+  };
   Result<uint64_t> done = 0;
+  // A quota must refuse the call before it erases data. Afterwards only the part within the file remains to be zeroed.
+  if (change == FileSystem::RangeChange::kZero && client.escrow.any_limits()) {
+    done = co_await client.charges.change_content(inode, end, allowed, allocate);
+    if (!unseen) co_return unseen;
+    if (!done) co_return done.error();
+    remaining = std::clamp(client.view.seen(inode.attributes).size, offset, offset + length) - offset;
+  }
   if (change == FileSystem::RangeChange::kAllocate) {
     Result<void> room = co_await room_for(client, inode, offset, length);
     if (!room) co_return room;
   } else {
-    auto zero = [&](const StillWanted& paid) { return without_offset(writer.zero(offset, length, paid)); };
-    const StillWanted allowed = [&] { return client.handles.may_change(id, wanted, unseen); };
+    auto zero = [&](const StillWanted& paid) { return without_offset(writer.zero(offset, remaining, paid)); };
     done = co_await client.charges.change_content(inode, [](uint64_t size) { return size; }, allowed, zero);
     if (!unseen) co_return unseen;
   }
-  if (done && change != FileSystem::RangeChange::kPunch) {
-    auto end = [&](uint64_t size) {
-      return keep_size ? size_with_reservation(size, offset + length) : offset + length;
-    };
-    auto allocate = [&](const StillWanted& paid) {
-      return without_offset(writer.allocate(offset, length, keep_size, paid));
-    };
+  if (done && remaining > 0 && change != FileSystem::RangeChange::kPunch)
     done = co_await client.charges.change_content(inode, end, wanted, allocate);
-  }
   if (offset + length > client.view.seen(inode.attributes).size) co_await client.charges.report_reservation(inode);
   co_return done ? Result<void>() : done.error();
 }
