@@ -1,11 +1,13 @@
 #include "master/trees/trees.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "common/namespace/quota_errors.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/claims.h"
 #include "master/namespace/trees/tree_reads.h"
 #include "master/trees/clone_limits.h"
 #include "master/trees/quota_freezes.h"
@@ -33,6 +35,31 @@ bool is_being_counted(const Machine& machine, AccountId id) {
     return account != nullptr && account->is_counting();
   };
   return machine.read(ReadMode::kMemoryOnly, ask).value_or(true);
+}
+
+using EscrowHolders = std::set<std::pair<SessionId, AccountId>>;
+
+// The mounts that still have escrow for a soft limit whose grace time has ended. Such limits do not stop a mirror.
+EscrowHolders holders_past_grace(const Machine& machine, uint64_t log_time_ms) {
+  EscrowHolders holders;
+  const auto add_holders = [&](AccountId id, const AccountRecord& account) {
+    for (uint64_t Amount::* part : kAmountParts) {
+      const uint64_t over_ms = account.over_soft_ms.*part;
+      if (over_ms == 0 || over_ms + account.limits.grace_ms > log_time_ms) continue;
+      for (const AccountRecord::Escrow& escrow : account.escrow) {
+        if (escrow.amount.*part > 0) holders.emplace(escrow.session, id);
+      }
+    }
+  };
+  (void)machine.read(ReadMode::kMemoryOnly, [&](const RecordReader& records) {
+    records.accounts.each(add_holders);
+    return Result<void>();
+  });
+  std::erase_if(holders, [&](const auto& holder) {
+    const Result<SessionRecord> session = machine.session(holder.first);
+    return !session || session->ended || is_receiver(*session);
+  });
+  return holders;
 }
 
 // Files count a shared chunk once each, and the census only once.
@@ -63,6 +90,7 @@ void Trees::start() {
   tasks_.spawn(fill_clones());
   tasks_.spawn(keep_schedules());
   tasks_.spawn(thin_mirrors());
+  tasks_.spawn(end_grace_periods());
 }
 
 // ---------------------------------------------------------------- operations of sessions
@@ -309,6 +337,18 @@ Task<void> Trees::thin_mirrors() {
   for (;;) {
     (void)co_await tasks_.sleep_for(kThinningPause);
     co_await expiry_.delete_expired();
+  }
+}
+
+// A mount pauses all changes until it has written its data back, which may keep failing. So it gets only one order.
+Task<void> Trees::end_grace_periods() {
+  for (EscrowHolders ordered;;) {
+    (void)co_await tasks_.sleep_for(kTreesIdle);
+    EscrowHolders holders = holders_past_grace(core_.machine(), core_.log_time_ms());
+    for (const auto& holder : holders) {
+      if (!ordered.contains(holder)) orders_.reclaim_escrow(holder.first);
+    }
+    ordered = std::move(holders);
   }
 }
 

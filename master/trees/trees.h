@@ -60,6 +60,7 @@ class Trees {
   Task<void> fill_clones();
   Task<void> keep_schedules();
   Task<void> thin_mirrors();
+  Task<void> end_grace_periods();
   // Waits for `time`, or until an operation may have left work.
   Task<void> rest(Duration time);
 

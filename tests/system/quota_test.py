@@ -291,6 +291,19 @@ def users_groups_and_soft_limits(cluster):
         wait_for("a write within a new grace period", gets_a_new_grace_period)
 
 
+def a_refused_call_does_not_extend_the_grace_period(cluster):
+    mount, = start(cluster)
+    cairn("quota", "set", mount, "--soft-bytes", "1M", "--grace", "1s")
+    cairn("quota", "set", mount, "--user", "0", "--bytes", "10M")
+    with open(f"{mount}/file", "wb", buffering=0) as f:
+        with fails(errno.EDQUOT):
+            os.pwrite(f.fileno(), b"x", 100 * MIB)  # the tree grants its part before the user's quota refuses
+        f.truncate(2 * MIB)
+        f.seek(0, os.SEEK_END)
+        with fails(errno.EDQUOT):
+            wait_for("the end of the grace period", lambda: not f.write(b"x"))
+
+
 def du_equals_a_count(cluster):
     one, two = start(cluster, 2)
     tree = f"{one}/tree"
@@ -343,4 +356,4 @@ def du_equals_a_count(cluster):
 if __name__ == "__main__":
     main([ten_writers_meet_one_limit_exactly, every_call_that_adds_is_limited, hard_links_do_not_escape, a_new_limit_holds_for_a_busy_writer,
           reservations_are_limited, files_without_a_name_are_limited, clones_fit_the_quotas_of_all_owners, users_groups_and_soft_limits,
-          a_refused_zeroing_keeps_the_data, du_equals_a_count])
+          a_refused_zeroing_keeps_the_data, a_refused_call_does_not_extend_the_grace_period, du_equals_a_count])
