@@ -304,6 +304,23 @@ def a_refused_call_does_not_extend_the_grace_period(cluster):
             wait_for("the end of the grace period", lambda: not f.write(b"x"))
 
 
+def writes_beyond_a_soft_limit_need_few_requests(cluster):
+    mount, = start(cluster)
+    cairn("quota", "set", mount, "--soft-bytes", "1M", "--bytes", "3M")
+    with open(f"{mount}/file", "ab", buffering=0) as f:
+        f.truncate(2 * MIB)
+
+        def requests_for_100_writes():
+            before = cluster.metrics(mount)["cairn_client_master_requests_total"]
+            for _ in range(100):
+                f.write(b"x")
+            return cluster.metrics(mount)["cairn_client_master_requests_total"] - before
+
+        wait_for("a share of the quota", lambda: requests_for_100_writes() < 50)
+        f.truncate(2 * MIB)
+        assert blocks_that_fit(f.fileno()) == 16
+
+
 def du_equals_a_count(cluster):
     one, two = start(cluster, 2)
     tree = f"{one}/tree"
@@ -356,4 +373,5 @@ def du_equals_a_count(cluster):
 if __name__ == "__main__":
     main([ten_writers_meet_one_limit_exactly, every_call_that_adds_is_limited, hard_links_do_not_escape, a_new_limit_holds_for_a_busy_writer,
           reservations_are_limited, files_without_a_name_are_limited, clones_fit_the_quotas_of_all_owners, users_groups_and_soft_limits,
-          a_refused_zeroing_keeps_the_data, a_refused_call_does_not_extend_the_grace_period, du_equals_a_count])
+          a_refused_zeroing_keeps_the_data, a_refused_call_does_not_extend_the_grace_period,
+          writes_beyond_a_soft_limit_need_few_requests, du_equals_a_count])

@@ -148,7 +148,8 @@ Result<MutationReply> apply_op(OpContext& op, const CreateTreeOp& create) {
   return reply;
 }
 
-// Beyond a soft limit a session gets only what it needs, so that it cannot write on after the grace time.
+// Beyond a soft limit, the leader reclaims the escrow when the grace time ends. Masters up to 0.5.0 do not, so with
+// them a session gets only what it needs there.
 Result<MutationReply> apply_op(OpContext& op, const EscrowOp& escrow) {
   Transaction& tx = op.tx;
   MutationReply reply;
@@ -170,8 +171,10 @@ Result<MutationReply> apply_op(OpContext& op, const EscrowOp& escrow) {
   for (uint64_t Amount::* part : kAmountParts) {
     const uint64_t limit = account.limits.soft.*part != 0 ? account.limits.soft.*part : account.limits.hard.*part;
     if (limit == 0) continue;
-    const uint64_t most = limit + overdraft_of(tx, escrow.account).*part;
-    const uint64_t left = most - std::min(most, used.*part + promised.*part);
+    const uint64_t hard = account.limits.hard.*part != 0 ? account.limits.hard.*part : kNoLimit.*part;
+    const uint64_t overdraft = overdraft_of(tx, escrow.account).*part;
+    const uint64_t most = (tx.counters().needs_level_12 ? hard : limit) + overdraft;
+    const uint64_t left = std::min(most - std::min(most, used.*part + promised.*part), limit + overdraft);
     const uint64_t share =
         escrow.exact || escrow.amount.*part == 0 ? 0 : std::min(left / kEscrowShare, kEscrowMax.*part);
     reply.escrow.*part = std::max(escrow.amount.*part, share);
