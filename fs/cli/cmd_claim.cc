@@ -94,8 +94,10 @@ int print_claims(const ClaimArguments& arguments) {
 int set_claim(const std::string& command, ClaimChange change, const ClaimArguments& arguments) {
   const Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
   Result<void> done = directory ? change_claim(*directory, change, arguments.force) : directory.error();
+  // After a release, a former holder could write again until the next take.
+  const std::string advice = change == ClaimChange::kRelease ? "release" : "offer";
   if (done.failed_with(ErrorCode::kBusy))
-    done = Error(done.code(), done.error().context + ": release it there, or use --force");
+    done = Error(done.code(), done.error().context + ": run 'cairn claim " + advice + "' there, or use --force");
   return done ? show_claim(arguments) : complain_about(command, arguments.path, done.error());
 }
 

@@ -26,7 +26,8 @@ def a_claim_moves_with_its_database(cluster):
     write(f"{a}/mapped", bytes(4096))
     first.kill()
     for change in ("take", "offer", "release"):
-        refused("the mount one:", "claim", change, b)
+        advice = refused("the mount one:", "claim", change, b)
+        assert ("'cairn claim offer'" in advice) == (change != "release"), advice
     for change in (lambda: write(f"{b}/new"), lambda: os.truncate(f"{b}/db", 0), lambda: os.chmod(b, 0o700),
                    lambda: os.rename(f"{b}/db", f"{b}/../db2")):
         with fails(errno.EROFS):
