@@ -28,6 +28,11 @@ Health health_of(const ClusterStatus& status) {
             .summary = "This program has no access to the cluster, so the cluster's health is not known.",
             .advice = status.group.no_access->context};
   }
+  if (!status.leader && status.group.has_unreached_leader()) {
+    return {.level = "down",
+            .summary = "The leading master does not answer this machine. Others may still reach it.",
+            .advice = "Check the network from this machine to the masters."};
+  }
   if (!status.leader) {
     return {.level = "down",
             .summary = "No master leads, so programs that use the cluster have to wait.",

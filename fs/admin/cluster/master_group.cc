@@ -33,6 +33,11 @@ bool is_local_only(const std::string& text) {
   return address->kind == Address::Kind::kUnix || host.starts_with("127.") || host == "localhost" || host == "::1";
 }
 
+// Without TLS, nothing refuses a command whose list has the address of another cluster's master.
+bool is_in_other_cluster(const SeenMaster& master, const MasterStatusReply* leader) {
+  return leader != nullptr && master.says && master.says->cluster && master.says->cluster != leader->cluster;
+}
+
 // GroupSearch finds the members of the group. The given addresses are only a start, because configurations may still
 // name masters that were replaced.
 class GroupSearch {
@@ -213,7 +218,15 @@ Task<SeenGroup> GroupSearch::run(std::vector<Address> given) {
 }  // namespace
 
 bool SeenGroup::is_removed(const SeenMaster& master) const {
-  return leader && master.says && !master.says->joining && !master.member;
+  return leader && master.says && !master.says->joining && !master.member && !is_in_other_cluster(master, leading());
+}
+
+bool SeenGroup::is_heard_only_by_leader(const SeenMaster& master) const {
+  return leader && !master.says && master.is_voter() && master.member->silent_ms <= kVoterSilentMs;
+}
+
+bool SeenGroup::has_unreached_leader() const {
+  return !leader && std::ranges::any_of(masters, [this](const SeenMaster& master) { return votes(master); });
 }
 
 uint64_t SeenGroup::lag_of(const SeenMaster& master) const {
@@ -261,8 +274,14 @@ std::vector<Warning> SeenGroup::warnings() const {
   std::vector<Warning> out;
   for (const SeenMaster& master : masters) {
     if (!master.says) {
-      out.push_back(
-          make_warning(WarningCode::kMasterDown, "master " + master.address + " does not answer: " + master.error));
+      out.push_back(make_warning(
+          WarningCode::kMasterDown, "master " + master.address + " does not answer: " + master.error,
+          is_heard_only_by_leader(master) ? "check its machine and log, and the network from this machine" : ""));
+    } else if (is_in_other_cluster(master, leading())) {
+      out.push_back(make_warning(WarningCode::kMasterRemoved,
+                                 fmt::format("master {} belongs to cluster {}, not to {}", master.address,
+                                             to_string(master.says->cluster), to_string(leading()->cluster)),
+                                 "keep its directory, and list the masters of only one cluster"));
     } else if (master.says->joining) {
       out.push_back(make_warning(WarningCode::kMasterNotAdded, "master " + master.address + " is waiting to be added",
                                  "cairn master add " + master.address));
@@ -292,7 +311,10 @@ std::vector<Warning> SeenGroup::warnings() const {
   size_t all = voters();
   size_t there = voters_there();
   size_t needed = all / 2 + 1;
-  if (!leader && all > 0) {
+  if (has_unreached_leader()) {
+    out.push_back(make_warning(WarningCode::kNoLeader, "a master follows a leader that does not answer this command",
+                               "if that lasts, check the network from this machine to the masters"));
+  } else if (!leader && all > 0) {
     there = static_cast<size_t>(
         std::ranges::count_if(masters, [](const SeenMaster& master) { return master.is_voter() && master.says; }));
     out.push_back(make_warning(

@@ -36,6 +36,10 @@ struct SeenGroup {
   const MasterStatusReply* leading() const { return leader ? &*masters[*leader].says : nullptr; }
   // The master runs and believes that it belongs to a group, but it was removed, or a recovery replaced its group.
   bool is_removed(const SeenMaster& master) const;
+  // The voter does not answer this command, but the leader has heard it in the last seconds.
+  bool is_heard_only_by_leader(const SeenMaster& master) const;
+  // No leader answers this command, but a voter follows one. The cluster may well be working then.
+  bool has_unreached_leader() const;
   // The committed changes that a master has not applied yet; 0 if unknown.
   uint64_t lag_of(const SeenMaster& master) const;
   size_t voters() const;

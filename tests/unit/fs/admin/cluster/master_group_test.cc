@@ -58,6 +58,21 @@ TEST(MasterGroup, AVoterThatDoesNotAdvanceNeverCounts) {
   }
 }
 
+TEST(MasterGroup, AMasterOfAnotherClusterKeepsItsDirectory) {
+  SeenGroup group = sound_group();
+  group.masters.push_back({.address = "10.0.0.9:9400", .says = MasterStatusReply{.cluster = ClusterId(9)}});
+  EXPECT_TRUE(group.warnings().at(0).remedy.contains("keep its directory"));
+}
+
+TEST(MasterGroup, NoRecoveryIsAdvisedWhileAVoterFollowsALeader) {
+  SeenGroup group = sound_group();
+  group.leader.reset();
+  group.masters[0].says = group.masters[1].says = std::nullopt;
+  EXPECT_FALSE(group.warnings().back().remedy.contains("recover"));
+  group.masters[2].says->leader = {};
+  EXPECT_TRUE(group.warnings().back().remedy.contains("recover"));
+}
+
 TEST(MasterGroup, NoMasterMayStopWithoutALeader) {
   SeenGroup group = sound_group();
   group.leader.reset();
