@@ -228,6 +228,8 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   Result<void> joined = co_await join(reply.cluster);
   if (!joined) co_return joined;
   Result<void> learned = co_await learn(reply.term, reply.log_time_ms, std::move(reply.keys));
+  // The disk has refused the term. The short pause of the search for a leader would flood both logs.
+  if (!learned && learned.code() != ErrorCode::kNotLeader) (void)co_await tasks_.sleep_for(kRegisterPause);
   if (!learned) co_return learned;
   learn_revoked(reply.revocations, std::move(reply.revoked));
   Duration interval = reply.heartbeat_ms == 0 ? kHeartbeatDefault : std::chrono::milliseconds(reply.heartbeat_ms);
