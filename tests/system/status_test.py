@@ -45,6 +45,25 @@ def an_unknown_version_is_not_another_version(cluster):
     assert "several versions" not in status(cluster)[1], status(cluster)
 
 
+def a_new_leader_is_given_time_to_hear_its_chunkservers(cluster):
+    cluster.up()
+    cluster.kill("chunkserver-1")
+    cluster.kill("master")
+    cluster.start("master")
+    assert "the leader is new" not in status(cluster)[1]
+
+
+def a_chunkserver_that_cannot_store_the_term_registers_slowly(cluster):
+    cluster.chunkservers = 1
+    cluster.up()
+    os.mkdir(os.path.join(cluster.dir, "chunks-1", "STATE.new"))
+    cluster.kill("master")
+    before, began = cluster.log_text().count("master.server_registered"), time.monotonic()
+    cluster.start("master")
+    wait_for("four attempts", lambda: cluster.log_text().count("master.server_registered") >= before + 4)
+    assert time.monotonic() - began >= 3
+
+
 def an_unfinished_upgrade_is_seen(cluster):
     """One chunkserver reports another version: its program is a copy with a changed version string."""
     cluster.up()
@@ -119,7 +138,8 @@ def a_token_can_be_made_after_the_masters_were_added(cluster):
 
 if __name__ == "__main__":
     in_own_network()  # so that no other test takes the cluster's ports
-    main([an_unknown_version_is_not_another_version,
+    main([an_unknown_version_is_not_another_version, a_new_leader_is_given_time_to_hear_its_chunkservers,
+          a_chunkserver_that_cannot_store_the_term_registers_slowly,
           an_unfinished_upgrade_is_seen, chunkservers_are_listed_where_a_name_is_wrong, a_full_disk_is_no_healthy_one,
           a_patience_of_fifty_days_is_not_cut_short, empty_arguments_are_refused,
           a_token_can_be_made_after_the_masters_were_added])

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "common/examine/certificate_expiry.h"
+#include "common/runtime/task_group.h"
 #include "fs/admin/cluster/ask_masters.h"
 #include "fs/admin/cluster/survival_text.h"
 
@@ -12,10 +13,33 @@ namespace cairn {
 namespace {
 
 constexpr uint32_t kSessionsAPage = 2000;
+// With the default chunks.server_dead, a new leader waits 3 s for chunkservers, and their silence begins at 3 s.
+constexpr Duration kNewLeaderWait = std::chrono::seconds(4);
+constexpr uint64_t kNewLeaderSilentMsMax = 7000;
+constexpr Duration kNewLeaderPause = std::chrono::milliseconds(200);
+
+// A new leader calls chunkservers down until they have found it, and does not yet know which chunks are unreadable.
+bool awaits_chunkservers(const StatusReply& status) {
+  return status.reachable.counting && std::ranges::any_of(status.servers, [](const ServerStatus& server) {
+           return server.program.empty() && server.silent_ms < kNewLeaderSilentMsMax;
+         });
+}
+
+Task<Result<StatusReply>> ask_settled_leader(RealWorld& world, std::vector<Address> masters, StatusRequest request) {
+  Result<StatusReply> status = co_await ask_masters(world, masters, request, kAskLimit);
+  const TimePoint until = world.clock().now() + kNewLeaderWait;
+  TaskGroup tasks(world.executor(), world.clock());
+  while (status && awaits_chunkservers(*status) && world.clock().now() < until) {
+    (void)co_await tasks.sleep_for(kNewLeaderPause);
+    status = co_await ask_masters(world, masters, request, kAskLimit);
+  }
+  co_await tasks.stop();
+  co_return status;
+}
 
 Task<Result<StatusReply>> ask_status(RealWorld& world, std::vector<Address> masters, bool all_sessions) {
   StatusRequest request{.sessions_max = all_sessions ? kSessionsAPage : kSessionsShown, .judges_certificates = true};
-  Result<StatusReply> status = co_await ask_masters(world, masters, request, kAskLimit);
+  Result<StatusReply> status = co_await ask_settled_leader(world, masters, request);
   if (!status) co_return status;
   while (all_sessions && status->more_sessions && !status->sessions.empty()) {
     request.sessions_after = status->sessions.back().session;
@@ -41,6 +65,10 @@ void add_certificates(ClusterStatus& status, World& world) {
 Task<ClusterStatus> cluster_status(RealWorld& world, std::vector<Address> masters, bool all_sessions) {
   Result<StatusReply> leader = co_await ask_status(world, masters, all_sessions);
   SeenGroup group = co_await look_at_masters(world, masters);
+  const bool just_elected = !leader && group.leader && !group.leading()->stalled;
+  if (just_elected) leader = co_await ask_status(world, masters, all_sessions);
+  if (!leader && group.has_unreached_leader())
+    leader = Error(ErrorCode::kUnavailable, "the leading master does not answer this command");
   if (leader) group.no_access.reset();
   if (group.no_access) leader = *group.no_access;
   std::vector<Warning> warnings = group.warnings();
