@@ -38,10 +38,21 @@ std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal, b
         "coded files need {} machines: their parts stay on this server until another machine accepts chunks",
         kFourPlusTwo.machines_needed());
   }
+  // Only an estimate: `used` includes other files on the same disks, and chunks may have lower goals.
   if (room < used || with_room < goal.servers_needed())
-    return "the other chunkservers have too little free space for its chunks: add chunkservers or disks, or delete "
-           "files";
+    return "the other chunkservers may have too little free space: if chunks stay, add chunkservers or disks";
   return {};
+}
+
+// A maintenance outlasts the return of its server, so those of a rolling reboot can add up.
+std::string what_hinders_writers(const ServerTable& servers, uint8_t min_copies) {
+  const auto takers =
+      std::ranges::count_if(servers.ids(), [&](ServerId id) { return servers.takes(id, kLeastRoomBytes); });
+  if (takers >= min_copies) return {};
+  return fmt::format(
+      "files with min_copies {} cannot be written now, because {} chunkservers accept new chunks; "
+      "'cairn server maintenance ID 0' ends a maintenance",
+      min_copies, takers);
 }
 
 std::string what_hinders_disks(const SpaceReport& space) {
@@ -113,6 +124,9 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const Survival
     const Goal goal = room.core.machine().cluster().default_goal;
     const bool has_parts = room.core.machine().counters().cold.coded_chunks() > 0;
     reply.warning = what_hinders(room.servers.view(), request.server, goal, has_parts);
+  } else if (request.care == ServerCare::kMaintenance && request.for_ms > 0) {
+    const Result<InodeRecord> root = co_await room.inode(kRootInode);
+    if (root) reply.warning = what_hinders_writers(room.servers, room.least_copies(root->attributes.min_copies));
   }
   room.marked_some.notify_all();
   co_return reply;
