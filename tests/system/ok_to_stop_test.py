@@ -1,6 +1,7 @@
 """cairn ok-to-stop and cairn master remove with real processes, as a script for rolling restarts uses them."""
 
 import os
+from unittest import mock
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_for
 
@@ -35,5 +36,20 @@ def a_second_server_may_stop_only_when_the_first_is_back(cluster):
     assert ask("ok-to-stop", servers["chunkserver-2"]).returncode in (3, 4)
 
 
+def a_chunkserver_that_is_down_only_for_the_leader_may_be_needed(cluster):
+    cluster.master_count = cluster.chunkservers = 1
+    cluster.up()
+    mount = cluster.mount()
+    with open(f"{mount}/file", "w") as f:
+        f.write("data")
+    cluster.umount(mount)
+    question = [CAIRN, "ok-to-stop", cluster.status()["servers"][0]["server"], "--master", cluster.masters()]
+    cluster.kill("chunkserver-1")
+    wait_for("a dead server may stop", lambda: run(question, check=False).returncode == 0)
+    with mock.patch.object(cluster, "masters", lambda: f"unix:{cluster.folder}/none"):
+        cluster.start("chunkserver-1")
+    wait_for("the refusal", lambda: "answers this command" in run(question, check=False).stdout)
+
+
 if __name__ == "__main__":
-    main([a_second_server_may_stop_only_when_the_first_is_back], masters=3)
+    main([a_second_server_may_stop_only_when_the_first_is_back, a_chunkserver_that_is_down_only_for_the_leader_may_be_needed], masters=3)

@@ -15,6 +15,7 @@ namespace cairn {
 namespace {
 
 constexpr size_t kNamedMax = 10;
+constexpr Duration kDownServerWait = std::chrono::seconds(2);
 
 // Empty for a Unix socket.
 std::string network_host(const std::string& address) {
@@ -198,9 +199,40 @@ void add_reasons(const CheckStopReply& loss, const std::vector<ServerStatus>& se
 void add_unreached_masters(const SeenGroup& group, std::vector<std::string>& reasons) {
   const auto is_unreached = [](const SeenMaster& master) { return master.is_voter() && !master.says; };
   const auto unreached = static_cast<size_t>(std::ranges::count_if(group.masters, is_unreached));
-  if (!group.leader || group.voters() - unreached > group.voters() / 2) return;
+  const auto may_stop_too = [&group](const SeenMaster& master) { return group.is_heard_only_by_leader(master); };
+  const size_t left =
+      std::ranges::any_of(group.masters, may_stop_too) ? group.voters_there() : group.voters() - unreached;
+  if (!group.leader || left > group.voters() / 2) return;
   reasons.push_back(fmt::format("{} of {} masters do not answer this command, and may run on the same machine",
                                 unreached, group.voters()));
+}
+
+// For the leader, stopping a chunkserver that is down changes nothing. But it may be cut off only from the leader, and
+// still serve the chunks that the leader calls unreadable.
+Task<Result<std::vector<std::string>>> find_cut_off_servers(RealWorld& world, std::vector<Address> masters,
+                                                            std::vector<ServerStatus> stopping) {
+  std::vector<std::string> reasons;
+  std::erase_if(stopping, [](const ServerStatus& server) { return server.alive; });
+  if (stopping.empty()) co_return reasons;
+  const Result<StatusReply> status =
+      co_await ask_masters(world, std::move(masters), StatusRequest{.sessions_max = 1}, kAskLimit);
+  if (!status) co_return status.error();
+  if (status->reachable.lost <= status->health.lost && !status->reachable.counting) co_return reasons;
+  for (const ServerStatus& server : stopping) {
+    const auto replaces_it = [&server](const ServerStatus& other) {
+      return other.alive && other.address == server.address && other.server != server.server;
+    };
+    const Result<Address> address = parse_address(server.address);
+    if (!address || std::ranges::any_of(status->servers, replaces_it)) continue;
+    RpcClient client(world, *address, {.hello = {.program = "cairn"}});
+    const Result<RpcMessage> answer =
+        co_await client.call(kPingMethod, RpcMessage(), {.deadline = world.clock().now() + kDownServerWait});
+    co_await client.stop();
+    if (!answer) continue;
+    reasons.push_back("chunkserver " + short_address(server.address) +
+                      " is down for the leader, but answers this command, so mounts may need it");
+  }
+  co_return reasons;
 }
 
 }  // namespace
@@ -239,7 +271,9 @@ Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> mast
                                      StoppingServers stopping, ShowProgress show) {
   Result<CheckStopReply> loss = co_await ask_loss(world, masters, stopping.servers, std::move(show));
   if (!loss) co_return loss.error();
-  StopVerdict verdict{.loss = std::move(*loss), .reasons = {}};
+  Result<std::vector<std::string>> cut_off = co_await find_cut_off_servers(world, masters, stopping.servers);
+  if (!cut_off) co_return cut_off.error();
+  StopVerdict verdict{.loss = std::move(*loss), .reasons = std::move(*cut_off)};
   add_reasons(verdict.loss, all.servers, verdict.reasons);
   if (const MasterStatusReply* leader = all.group.leading(); leader && leader->stalled && !stopping.servers.empty())
     verdict.reasons.emplace_back("the leading master applies no changes, so writers cannot move to other chunkservers");

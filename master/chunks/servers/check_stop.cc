@@ -66,11 +66,15 @@ Servers servers_without(const ServerTable& table, const std::vector<ServerId>& s
     const bool takes = table.takes(id, ChooseRequest{}.room_bytes);
     if (takes) ++servers.takers_now;
     if (contains(stopping, id)) {
-      const bool down =
-          answer != answers.end() && !answered && (table.gone(id) || answer->second.code() == ErrorCode::kUnavailable);
+      const bool may_serve_mounts = server.unreachable && table.sends_heartbeats(server);
+      const bool down = !may_serve_mounts && answer != answers.end() && !answered &&
+                        (table.gone(id) || answer->second.code() == ErrorCode::kUnavailable);
       (down ? servers.missing : servers.up).push_back(id);
       if (!down) servers.stopping.push_back(id);
-      if (!down && !table.alive(id)) ++servers.takers_now;  // as after an election, before it has registered
+      // It may not have registered with a new leader yet. Its maintenance is a part of the stop.
+      const bool only_announced =
+          table.in_maintenance(server) && !server.draining && server.space.free_bytes >= ChooseRequest{}.room_bytes;
+      if (!down && (!table.alive(id) || only_announced)) ++servers.takers_now;
       continue;
     }
     const bool confirmed = answered && !answer->second->doubtful && answer->second->incarnation == server.incarnation;
@@ -100,9 +104,15 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
   const ChunkRecord& chunk = entry.chunk;
   auto is_up = [&](ServerId id) { return std::ranges::binary_search(servers.up, id); };
   const auto is_asked = [&](const ReplicaRecord& replica) {
-    return replica.state == ReplicaState::kCurrent && contains(asked.servers, replica.server);
+    return (replica.state == ReplicaState::kCurrent || replica.state == ReplicaState::kBad) &&
+           contains(asked.servers, replica.server);
   };
-  const auto stops = [&](const ReplicaRecord& replica) { return is_asked(replica) && is_up(replica.server); };
+  const Redundancy now = chunk.redundancy(is_up);
+  // Without an intact copy, readers need the intact blocks of the damaged ones.
+  const auto stops = [&](const ReplicaRecord& replica) {
+    return is_asked(replica) && is_up(replica.server) &&
+           (replica.state == ReplicaState::kCurrent || !now.is_readable());
+  };
   if (std::ranges::none_of(chunk.pieces(), stops)) return;
   if (std::ranges::find_if(chunk.pieces(), is_asked)->server != asked.server) return;
   if (is_grant_on_drained(chunk, servers.view) && std::ranges::all_of(chunk.replicas, is_asked)) ++reply.unreadable;
@@ -113,7 +123,6 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
   const Redundancy after = chunk.redundancy([&](ServerId id) { return stays(id) && !contains(dropped, id); });
   const auto others = std::ranges::count_if(
       servers.takers, [&](ServerId id) { return !chunk.replica_on(id) || contains(dropped, id); });
-  const Redundancy now = chunk.redundancy(is_up);
   // In a full cluster a coded chunk cannot be written now, so the stop changes nothing for writers.
   const bool suits_writers = after.is_writable(static_cast<uint64_t>(others)) ||
                              (chunk.is_coded() && after.is_readable() && !now.is_writable(servers.takers_now));

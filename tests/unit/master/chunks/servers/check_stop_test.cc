@@ -96,6 +96,26 @@ TEST_F(CheckStopTest, OnlyCopiesKeepTheirServerRunning) {
   EXPECT_EQ(check({file.servers[0]}).unreadable, 1u);
 }
 
+TEST_F(CheckStopTest, ADamagedCopyIsNeededIfNoneIsIntact) {
+  const SimServers::File file = servers_.write("f", true, 1);
+  ASSERT_TRUE(servers_.client.ask(ReportBadReplicaRequest{.chunk = file.chunk,
+                                                          .version = servers_.record(file.chunk).version,
+                                                          .server = ServerId{file.servers[0]},
+                                                          .error = std::to_underlying(ErrorCode::kCorrupt)}));
+  servers_.run_for(100ms);
+  ASSERT_EQ(servers_.record(file.chunk).replicas.front().state, ReplicaState::kBad);
+  EXPECT_EQ(check(file.servers).unreadable, 1U);
+}
+
+TEST_F(CheckStopTest, AMaintenanceThatStopsWritersWarnsAndAllowsNoStop) {
+  for (uint64_t id = 1; id <= 3; ++id) {
+    const CareForServerRequest request{.server = ServerId{id}, .care = ServerCare::kMaintenance, .for_ms = 600'000};
+    EXPECT_EQ(servers_.client.ask(request).value().warning.contains("cannot be written"), id == 3);
+    const CheckStopReply reply = check({id});
+    EXPECT_EQ(reply.takers_left < reply.takers_needed, id == 3);
+  }
+}
+
 // The chunk is open, so it keeps its copies for now.
 TEST_F(CheckStopTest, SurplusCopiesDoNotCount) {
   const SimServers::File file = servers_.write("f", false);
