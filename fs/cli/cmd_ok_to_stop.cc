@@ -110,10 +110,11 @@ Task<void> print_afterwards(RealWorld& world, std::vector<Address> masters, std:
 Task<int> check_stop(RealWorld& world, std::vector<Address> masters, OkToStopArguments arguments) {
   const StopAttempt attempt = co_await ask_until_allowed(world, masters, arguments);
   const auto& [all, chosen, verdict] = attempt;
-  if (!all)
-    co_return complain("ok-to-stop", all.error(), is_leader_missing(all.error()) ? kExitNotRunning : kExitFailed);
-  if (!chosen) co_return complain("ok-to-stop", chosen.error(), kExitUsage);
-  if (!verdict) co_return complain("ok-to-stop", verdict.error());
+  if (all && !chosen) co_return complain("ok-to-stop", chosen.error(), kExitUsage);
+  if (!verdict) {
+    const Error& error = all ? verdict.error() : all.error();
+    co_return complain("ok-to-stop", error, is_leader_missing(error) ? kExitNotRunning : kExitFailed);
+  }
   if (arguments.json) {
     print_json(stop_json(*chosen, *verdict));
   } else {
