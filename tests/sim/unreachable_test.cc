@@ -63,6 +63,15 @@ TEST_F(Unreachable, RepairWaitsForItsDelayAndARestartDoesNotExtendIt) {
   EXPECT_EQ(stored_on(hidden).size(), 1U);
 }
 
+TEST_F(Unreachable, ItsStopIsJudgedBecauseMountsMayReachIt) {
+  start_with(1, 3);
+  cluster().server(0).set_firewall(Firewall::kRejects, &cluster().master());
+  kill(0);  // ends the leader's connection
+  revive(0);
+  pass(30s);
+  EXPECT_GT(user().ask(CheckStopRequest{.servers = {id(0)}, .server = id(0)}).value().chunks, 0U);
+}
+
 TEST_F(Unreachable, MaintenanceCoversIt) {
   start_with(1, 4);
   const size_t hidden = holder("f", 0);
@@ -145,6 +154,20 @@ TEST_F(Unreachable, AFormerLeaderPromisesNothingBecauseOfItsOldConnections) {
   ASSERT_EQ(term(), first + 3);
   for (int look = 0; look < 20; ++look, pass(500ms))
     ASSERT_FALSE(status().survival.value().known);
+}
+
+TEST_F(Unreachable, EachMasterGetsOneTurnIfNoChunkserverIsHeard) {
+  start_with(3, 3);
+  const uint64_t first = term();
+  for (size_t server = 0; server < 3; ++server)
+    kill(server);
+  pass(25s);
+  EXPECT_EQ(term(), first);
+  pass(3min);
+  EXPECT_EQ(term(), first + 3);
+  revive(0);
+  pass(11min);
+  EXPECT_EQ(term(), first + 3);
 }
 
 TEST_F(Unreachable, ElectionsPauseWhenEachMasterHasTried) {

@@ -16,6 +16,7 @@ constexpr Duration kReachRound = std::chrono::seconds(10);
 constexpr size_t kChecksPerTickMax = 50;                  // each costs a TLS handshake
 constexpr Duration kReachWait = std::chrono::seconds(4);  // twice as long as mounts wait for a connection
 constexpr int kReachAttempts = 3;
+constexpr Duration kAllSilentMax = std::chrono::seconds(30);  // longer than a restart of all chunkservers
 constexpr Duration kStepAsideWait = std::chrono::seconds(2);
 constexpr Duration kStepAsideRetry = std::chrono::minutes(1);
 constexpr Duration kAllMastersTried = std::chrono::minutes(10);  // each needs less than a minute
@@ -28,6 +29,7 @@ Task<void> ReachWatch::run() {
     if (room_.now() >= round + kReachRound) round = room_.now();
     begin_checks(round);
     judge_leader();
+    judge_silence();
     if (room_.now() >= step_aside_at_) co_await step_aside();
   }
 }
@@ -123,6 +125,27 @@ void ReachWatch::judge_leader() {
     return;
   }
   log_warning("master.cut_off", "unreachable={} chunkservers={}", unreachable, running);
+  plan_step_aside();
+}
+
+// The leader cannot tell whether all chunkservers are down, or only cut off from it. So each master gets a turn.
+void ReachWatch::judge_silence() {
+  const ServerTable& servers = room_.servers;
+  const std::vector<ServerId> ids = servers.ids();
+  const auto is_heard = [&](ServerId id) { return servers.sends_heartbeats(*servers.find(id)); };
+  const auto is_excused = [&](ServerId id) { return servers.in_maintenance(*servers.find(id)); };
+  if (room_.restoring() || std::ranges::any_of(ids, is_heard) || std::ranges::all_of(ids, is_excused)) {
+    patient_until_ = kNever;
+    if (!servers.cut_off()) step_aside_at_ = kNever;
+    return;
+  }
+  patient_until_ = std::min(patient_until_, room_.now() + kAllSilentMax);
+  if (room_.now() < patient_until_ || step_aside_at_ != kNever) return;
+  log_warning("master.cut_off", "unreachable={} chunkservers={}", ids.size(), ids.size());
+  plan_step_aside();
+}
+
+void ReachWatch::plan_step_aside() {
   // If the leadership has come back so soon, the other masters probably have the same fault.
   auto& [at, pause] = connections_.stepped_aside();
   const bool came_back = room_.now() < at + kAllMastersTried;

@@ -33,11 +33,14 @@ class ReachWatch {
   Task<Result<void>> call(ServerId id, std::string address, uint64_t incarnation);
   void note(ServerId id, const Result<void>& reached);
   void judge_leader();
+  void judge_silence();
+  void plan_step_aside();
   Task<void> step_aside();
 
   ChunkRoom& room_;
   ServerConnections& connections_;
   std::map<ServerId, Check> checks_;
+  TimePoint patient_until_ = kNever;  // set while no chunkserver sends heartbeats
   TimePoint step_aside_at_ = kNever;
   TaskGroup tasks_;
 };
