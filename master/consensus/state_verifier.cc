@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/kv/folder.h"
 #include "common/kv/table_sums.h"
 #include "common/runtime/shortage.h"
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/error_words.h"
+#include "fs/mirror/file_attributes.h"
 #include "fs/mirror/listing.h"
 #include "fs/mirror/lost_chunks.h"
 #include "fs/mirror/verify/hashes.h"

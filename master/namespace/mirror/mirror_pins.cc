@@ -5,6 +5,7 @@
 #include "master/namespace/mirror/mirror_change.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/claims.h"
 #include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/namespace/actor.h"
+#include "common/namespace/quota_errors.h"
 #include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/trees/accounts.h"
