@@ -73,6 +73,7 @@ def what_comes_and_goes(cluster):
     one, two = cluster.mount("one"), cluster.mount("two")
     what_is_made_and_removed_all_the_time_can_be_opened(one, two)
     a_moved_directory_is_found_during_renames(one, two)
+    a_directory_that_has_left_a_busy_one_can_be_renamed(one, two)
     only_one_mount_wins_a_rename(one, two)
     a_new_name_is_usable_right_after_the_old_one(one, two)
 
@@ -181,6 +182,34 @@ def a_moved_directory_is_found_during_renames(one, two):
     finally:
         over.set()
         renaming.join()
+
+
+def a_directory_that_has_left_a_busy_one_can_be_renamed(one, two):
+    """Only another call than rename(2) can make the kernel move the directory, so the mount must drop its old name."""
+    for path in ("queued", "taken", "finished"):
+        os.mkdir(f"{one}/{path}")
+    over = threading.Event()
+
+    def produce():
+        while not over.is_set():
+            os.mknod(f"{one}/queued/f")
+            os.unlink(f"{one}/queued/f")
+
+    def finish(job):
+        return outcome(os.rename, f"{one}/taken/{job}", f"{one}/finished/{job}") != "ESTALE"
+
+    with ThreadPoolExecutor(1) as threads:
+        threads.submit(produce)
+        try:
+            for job in range(10):
+                os.makedirs(f"{one}/queued/{job}/input")
+                os.rename(f"{two}/queued/{job}", f"{two}/taken/{job}")
+                finish(job)
+        finally:
+            over.set()
+    # If the machine stalls for half a second, the mount gives up one name (docs/limits.md, "Directories").
+    wait_for("the remaining renames", lambda: sum(finish(job) for job in range(10)) >= 9)
+    assert len(os.listdir(f"{two}/finished")) >= 9
 
 
 if __name__ == "__main__":

@@ -85,6 +85,17 @@ Task<void> NameRecalls::drop_names_of(InodeRef gone) {
   }
 }
 
+Task<void> NameRecalls::drop_old_name(InodeRef moved) {
+  const InodeRef directory = inodes_.get(moved->parent());
+  const std::string name = moved->name();
+  const NotifierOptions& options = notifications_.options();
+  const TimePoint end = clock_.now() + options.long_patience;
+  while (directory->name_call() != NameCall::kNone && clock_.now() < end)
+    (void)co_await calls_.wait_until(clock_, clock_.now() + options.patience);
+  if (directory->name_call() != NameCall::kNone || notifications_.many_left()) co_return;
+  if (directory->names().inode_of(name) == moved->id()) (void)co_await try_name(directory, name, false);
+}
+
 Task<bool> NameRecalls::wait_for_lock(InodeRef directory, std::string name) {
   if (!kernel_.expires_names()) co_return false;
   const std::optional<int> answer = co_await try_name(std::move(directory), std::move(name), true);
@@ -95,7 +106,7 @@ Task<std::optional<int>> NameRecalls::try_name(InodeRef directory, std::string n
   const NotifierOptions& options = notifications_.options();
   while (directory->name_call() == NameCall::kAwaited)
     co_await calls_.wait();
-  if (would_block(*directory)) co_return std::nullopt;
+  if (expire && would_block(*directory)) co_return std::nullopt;
   directory->set_name_call(NameCall::kAwaited);
   Notifications::CallPtr call = notifications_.send(
       {.kind = Notification::Kind::kEntry, .inode = directory->id(), .name = std::move(name), .expire = expire});

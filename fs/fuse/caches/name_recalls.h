@@ -30,20 +30,23 @@ class NameRecalls {
   Task<void> expire_names_of(InodeRef inode);
   Task<void> expire_everything();
 
-  // Drops the names that the kernel still has for a file that was really removed, or a directory that was really moved.
+  // Drops the names that the kernel still has for a file that was really removed. Skips busy directories.
   Task<void> drop_names_of(InodeRef gone);
+  // Drops the old name of a directory that was really moved, even if its old parent is busy: no later call would.
+  Task<void> drop_old_name(InodeRef moved);
 
   // Waits until the kernel has applied the answer to a change of names in the directory, because it holds the lock
   // until then. `name` must be one that it knows there. Returns false if it was not possible to wait for the lock.
   Task<bool> wait_for_lock(InodeRef directory, std::string name);
 
  private:
-  // Returns the kernel's answer, or none if the notification was left alone behind a request of this mount.
+  // Returns the kernel's answer, or none if the notification was left alone behind a request of this mount. Without
+  // `expire`, the caller must check that the directory has no other notification.
   Task<std::optional<int>> try_name(InodeRef directory, std::string name, bool expire);
   bool would_block(const KernelInode& directory) const;
   bool stopping() const { return notifications_.tasks().stop_requested(); }
 
-  const Clock& clock_;
+  Clock& clock_;
   KernelNotifications& kernel_;
   Notifications& notifications_;
   KernelInodes& inodes_;

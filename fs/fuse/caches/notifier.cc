@@ -192,7 +192,7 @@ Task<void> Notifier::drop_range(InodeRef inode, ByteRange range) {
 
 Task<void> Notifier::drop_moved(InodeId directory) {
   UnderWay counted(*this);
-  co_await names_.drop_names_of(inodes_.get(directory));
+  co_await names_.drop_old_name(inodes_.get(directory));
 }
 
 Task<void> Notifier::wait_for_link(InodeRef inode, KernelInode::Link link) {
