@@ -8,6 +8,7 @@ import os
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
@@ -271,7 +272,31 @@ def mv_keeps_its_source_if_copies_are_lost(cluster):
     assert [os.path.getsize(f"{complete}/{name}") for name in names] == [4] * len(names)
 
 
+def a_command_leaves_a_loss_to_the_next_fsync(cluster):
+    cluster.configure({"master": {"cluster": {"session_time": '"2 s"'}}})
+    cluster.up()
+    mnt = cluster.mount()
+    pid = int(cluster.mount_pids(mnt)["pid"])
+
+    def lose_a_name():
+        directory = tempfile.mkdtemp(dir=mnt)
+        run(["sync", directory])
+        os.mkdir(f"{directory}/lost")
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            wait_for("the session to end", lambda: not any(s["mountpoint"] == mnt for s in cluster.status()["sessions"]))
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        os.statvfs(mnt)  # waits for the next session
+        return not os.listdir(directory) and directory
+
+    directory = wait_for("a lost name", lose_a_name)
+    run([CAIRN, "goal", "get", directory])
+    assert "Input/output error" in run(["sync", directory], check=False).stdout
+
+
 if __name__ == "__main__":
     main([other_mounts_see_it_at_once, a_killed_mount_loses_only_the_end, a_new_name_of_what_was_synced_is_on_disk,
           a_restart_of_the_master_loses_nothing, a_log_outlives_its_mount,
-          chattr_has_names_and_data_on_disk_at_once, the_original_of_a_lost_copy_stays, mv_keeps_its_source_if_copies_are_lost])
+          chattr_has_names_and_data_on_disk_at_once, the_original_of_a_lost_copy_stays, mv_keeps_its_source_if_copies_are_lost,
+          a_command_leaves_a_loss_to_the_next_fsync])

@@ -6,6 +6,7 @@
 #include "common/base/version.h"
 #include "fs/admin/cluster/ask_masters.h"
 #include "fs/admin/files/inode_number.h"
+#include "fs/admin/trees/mounted_directory.h"
 #include "fs/client/master/master_link.h"
 
 namespace cairn {
@@ -88,6 +89,9 @@ Result<std::vector<InodeId>> inodes_of(const MountedFile& file, const std::strin
   if (!recursive) return inodes;
   if (::stat(path.c_str(), &top) != 0) return errno_error(path);
   if (!S_ISDIR(top.st_mode)) return inodes;
+  // A command makes the mount report all its changes. Mounts up to 0.2.0 need a request for each directory.
+  const Result<MountedDirectory> directory = MountedDirectory::open(path, nullptr);
+  const bool has_commands = directory && directory->settings();
   std::error_code failed;
   for (std::filesystem::recursive_directory_iterator it(path, failed), end; !failed && it != end;
        it.increment(failed)) {
@@ -98,11 +102,12 @@ Result<std::vector<InodeId>> inodes_of(const MountedFile& file, const std::strin
       it.disable_recursion_pending();
       continue;
     }
-    if (S_ISDIR(st.st_mode)) report_changes(it->path());
+    if (S_ISDIR(st.st_mode) && !has_commands) report_changes(it->path());
     if (S_ISDIR(st.st_mode) || S_ISREG(st.st_mode))
       inodes.push_back(inode_number(it->path(), st.st_ino, Symlink::kItself));
   }
   if (failed) return errno_error(path, failed);
+  if (has_commands) (void)directory->settings();  // for the files that were created during the walk
   return inodes;
 }
 

@@ -4,12 +4,11 @@
 #include <filesystem>
 #include <fmt/core.h>
 #include <sys/stat.h>
-#include <unistd.h>
+#include <sys/vfs.h>
 #include <utility>
 #include <vector>
 
 #include "common/namespace/snapshot_inodes.h"
-#include "common/runtime/owned_file.h"
 #include "fs/admin/files/inode_number.h"
 #include "fs/admin/mounts/mount_tools.h"
 
@@ -30,8 +29,10 @@ std::string changed_directory(const std::string& path, const struct statx& found
 }  // namespace
 
 void report_changes(const std::string& directory) {
-  const OwnedFile opened(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (opened) (void)::fsync(opened.fd());
+  // The mount reports its changes before it asks the masters for this. fsync(2) would use up the error that tells a
+  // program of lost changes.
+  struct statfs space{};
+  (void)::statfs(directory.c_str(), &space);
 }
 
 Result<MountedFile> find_file(const std::string& path, const std::string& given, FindOptions options) {
