@@ -25,6 +25,8 @@ struct LockArguments {
 
 // Other attributes could make stat(2) wait for the lock or lease that the command is to show.
 constexpr FindOptions kNumberOnly{.cached = true};
+// A symbolic link has no locks. /proc/PID/fd/N also leads to a removed file.
+constexpr FindOptions kLockedFile{.follow = true, .cached = true};
 
 std::string range_of(const FileLock& lock) {
   if (lock.start == 0 && lock.end == kLockRangeEnd) return "all";
@@ -80,7 +82,7 @@ Task<int> break_all(RealWorld& world, MountedFile file, LockArguments arguments)
 
 int lock_list(const LockArguments& arguments) {
   if (!arguments.path.empty()) {
-    Result<MountedFile> file = find_file(arguments.path, arguments.masters, kNumberOnly);
+    Result<MountedFile> file = find_file(arguments.path, arguments.masters, kLockedFile);
     if (!file) return complain("lock list", file.error());
     return run_on_loop(show_locks, file->cluster, file->inode, arguments);
   }
@@ -88,7 +90,7 @@ int lock_list(const LockArguments& arguments) {
 }
 
 int lock_break(const LockArguments& arguments) {
-  Result<MountedFile> file = find_file(arguments.path, arguments.masters, kNumberOnly);
+  Result<MountedFile> file = find_file(arguments.path, arguments.masters, kLockedFile);
   if (!file) return complain("lock break", file.error());
   return run_on_loop(break_all, *file, arguments);
 }

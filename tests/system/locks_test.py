@@ -407,7 +407,8 @@ def breaking_tells_the_holder(cluster):
         assert [lock["state"] for lock in listed] == ["held", "waits"], listed
         assert listed[0]["mountpoint"] == pair.mounts[0] and listed[0]["pid"] == one.pid, listed
         assert listed[0]["host"] == socket.gethostname(), listed
-        assert "exclusive" in run([CAIRN, "lock", "ls", path]).stdout
+        for name in (path, f"/proc/{two.pid}/fd/3"):
+            assert "exclusive" in run([CAIRN, "lock", "ls", name]).stdout
         why = json.loads(run([CAIRN, "why", path, "--json"]).stdout)
         assert len(why["locks"]) == 2 and len(why["open"]) == 2, why
         assert pair.mounts[0] in run([CAIRN, "why", path]).stdout
