@@ -157,7 +157,7 @@ void Inodes::lose_data(Inode& inode) {
 }
 
 void Inodes::set_fails_sync(Inode& inode, bool fails) {
-  if (fails && !inode.fails_sync && on_loss_) on_loss_(inode);
+  if (fails && on_loss_) on_loss_(inode);
   inode.fails_sync = fails;
   if (fails || inode.data_lost) {
     with_losses_.insert(inode.id());

@@ -5,11 +5,12 @@
 namespace cairn {
 
 void LostFiles::add(const Inode& file) {
+  recent_until_ = clock_.now() + kKeptFor;
   const bool handle_reports = file.writer() && file.writer()->open();
-  if (file.creator == 0 || handle_reports || file.attributes.nlink == 0) return;
+  if (file.creator == 0 || file.fails_sync || handle_reports || file.attributes.nlink == 0) return;
   Losses& losses = by_thread_[file.creator];
   losses.files.insert(file.id());
-  losses.until = clock_.now() + kKeptFor;
+  losses.until = recent_until_;
 }
 
 Result<void> LostFiles::check(uint32_t thread) {

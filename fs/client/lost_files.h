@@ -28,6 +28,8 @@ class LostFiles {
   Result<void> check(uint32_t thread);
   // The same, but the loss then counts as reported.
   Result<void> report(uint32_t thread);
+  // Whether any file or directory has lost something within kKeptFor.
+  bool any_recent() const { return clock_.now() < recent_until_; }
   // Whether a thread with lost files has created this file.
   bool has_created(uint32_t thread, InodeId file) const;
   void keep_creator(const Inode& file);  // call before the record is deleted
@@ -43,6 +45,7 @@ class LostFiles {
   const Clock& clock_;
   const Inodes& inodes_;
   std::map<uint32_t, Losses> by_thread_;
+  TimePoint recent_until_{};
 };
 
 }  // namespace cairn

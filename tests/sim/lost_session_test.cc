@@ -233,6 +233,14 @@ TEST_P(LostCopy, IsNotReportedToALaterThreadWithTheSameId) {
   EXPECT_EQ(remove("original", kMover), 0);
 }
 
+TEST_P(LostCopy, FailsNoRemovalThatWaitsForAMuchLaterSession) {
+  const auto waited = [this](FS& fs) { return fs.unlink(directory_, "original", {.session = SessionId(999)}); };
+  EXPECT_EQ(errno_of(waited), EIO);
+  cluster_->simulator().run_for(11min);
+  end_session();
+  EXPECT_EQ(errno_of(waited), 0);
+}
+
 INSTANTIATE_TEST_SUITE_P(All, LostCopy, testing::Values(SessionEnd::kMachineSleeps));
 
 // A change waits for the masters, and its lock ends meanwhile.

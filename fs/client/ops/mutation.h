@@ -19,7 +19,8 @@ struct NameChange {
 // Whether changes were lost since the remover's system call began. They may include the copy that was to replace the
 // file, as with `mv` and `gzip`.
 inline bool follows_loss(const Client& client, const Remover& by) {
-  return by.session && by.session != client.master.session() && !client.inodes.with_losses().empty();
+  return by.session && by.session != client.master.session() && client.lost_files.any_recent() &&
+         !client.inodes.with_losses().empty();
 }
 // The inode that has this name; 0: none. Asks the masters if the name is not cached.
 Task<Result<InodeId>> inode_named(Client& client, InodeId directory, std::string name);
