@@ -81,10 +81,10 @@ def wrong_words_are_refused(c):
     desk, s1 = c.hosts["desk"], c.hosts["s1"]
     good = token(desk, "chunkserver")
     s1.write("/root/good", good)
-    s1.run("mkdir -p /home/disk /closed/disk; chmod 700 /closed")
+    s1.run("mkdir -p /var/tmp/disk /closed/disk; chmod 700 /closed")
     for words, status, text in ((f"'{good[:-20]}'", 2, "incomplete"), ("nonsense", 2, "neither a token"), ("</dev/null", 2, "begins with"),
                                 ("/root/good --role master", 2, "chunkserver"), ("/root/good", 1, "--force"),
-                                ("/root/good --force --disk /nowhere", 1, "/nowhere"), ("/root/good --force --disk /home/disk", 1, "ProtectHome"),
+                                ("/root/good --force --disk /nowhere", 1, "/nowhere"), ("/root/good --force --disk /var/tmp/disk", 1, "PrivateTmp"),
                                 ("/root/good --force --disk /closed/disk", 1, "would lose its data in /disk1/cairn"),
                                 ("/root/good --force --domain other", 1, "systemctl stop"), ("/root/good --mount /mnt", 1, "does not use --mount")):
         done = s1.attempt("cairn join " + words)
@@ -98,16 +98,16 @@ def data_in_hidden_places_is_refused_by_both(c):
     """The service refuses it and logs the reason. So does `cairn join`, unless the unit was changed."""
     s1 = c.hosts["s1"]
     s1.run("""
-      install -d -o cairn -g cairn /home/disk/cairn
-      sed 's|^directories = .*|directories = ["/home/disk/cairn"]|; /^labels/d' /etc/cairn/chunkserver.toml >/etc/cairn/chunkserver-home.toml
-      systemctl start cairn-chunkserver@home || true""")
-    wait_for("the reason", lambda: "ProtectHome" in s1.run("journalctl -u cairn-chunkserver@home"))
+      install -d -o cairn -g cairn /var/tmp/disk/cairn
+      sed 's|^directories = .*|directories = ["/var/tmp/disk/cairn"]|; /^labels/d' /etc/cairn/chunkserver.toml >/etc/cairn/chunkserver-tmp.toml
+      systemctl start cairn-chunkserver@tmp || true""")
+    wait_for("the reason", lambda: "PrivateTmp" in s1.run("journalctl -u cairn-chunkserver@tmp"))
     s1.run("""
       mkdir -p /etc/systemd/system/cairn-chunkserver.service.d
-      printf '[Service]\nProtectHome=no\n' >/etc/systemd/system/cairn-chunkserver.service.d/home.conf
+      printf '[Service]\nPrivateTmp=no\n' >/etc/systemd/system/cairn-chunkserver.service.d/tmp.conf
       systemctl daemon-reload""")
-    assert "is up" in s1.run("cairn join /root/good --force --disk /disk1 --disk /disk2=flash --disk /home/disk")
-    wait_for("the new disk", lambda: "/home/disk/cairn" in c.hosts["desk"].run("cairn server disks"))
+    assert "is up" in s1.run("cairn join /root/good --force --disk /disk1 --disk /disk2=flash --disk /var/tmp/disk")
+    wait_for("the new disk", lambda: "/var/tmp/disk/cairn" in c.hosts["desk"].run("cairn server disks"))
 
 
 def the_index_of_a_hard_disk_goes_to_flash(c):

@@ -104,6 +104,12 @@ def services_wait_for_a_mount_that_waits_for_its_masters(c):
       cp /tmp/mount.conf /etc/cairn/mount.conf; systemctl start cairn-mount@mnt-cairn""")
 
 
+def servers_start_while_a_mount_on_home_waits(c):
+    for name, unit in (("m3", "cairn-master"), ("s3", "cairn-chunkserver")):
+        c.hosts[name].run(f"""cairn mount 127.0.0.1:9 /home -o mount_timeout=1,master_timeout=1,mount_anyway
+          systemctl restart {unit}; cairn umount /home""")
+
+
 def a_mirror_runs_as_a_service_through_ssh(c):
     """The desk plays both sites. The machine a1 refuses connections."""
     desk = c.hosts["desk"]
@@ -215,7 +221,7 @@ def an_export_replaces_masters_that_are_lost(c):
 STEPS = [the_manual_makes_a_cluster, every_master_is_healthy_and_one_leads, a_server_that_fails_often_is_started_again,
          chunkservers_may_read_what_disks_report_about_themselves,
          a_mount_comes_back_when_its_processes_are_killed, services_wait_for_a_mount_that_waits_for_its_masters,
-         a_mirror_runs_as_a_service_through_ssh, packages_remount_only_on_request,
+         servers_start_while_a_mount_on_home_waits, a_mirror_runs_as_a_service_through_ssh, packages_remount_only_on_request,
          needrestart_leaves_the_services_alone, a_line_in_fstab_mounts, packages_stop_what_they_remove,
          a_shutdown_waits_for_the_data_of_a_mount_from_fstab]
 LONG_STEPS = [everything_comes_back_after_a_power_failure, machines_are_switched_off_in_order,
