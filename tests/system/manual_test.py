@@ -79,12 +79,15 @@ def a_mount_comes_back_when_its_processes_are_killed(c):
     process = "systemctl show -p MainPID --value cairn-mount@mnt-cairn"
     killed = desk.run(process).strip()
     wait_for("systemd to keep all descriptors", lambda: desk.run("systemctl show -p NFileDescriptorStore --value cairn-mount@mnt-cairn").strip() == "4")
+    desk.write("/run/systemd/system/reader.service", c.manual.block("ExecStartPre=findmnt") + "ExecStart=sleep infinity\n")
+    reader = desk.run("systemctl start reader; systemctl show -p MainPID reader")
     desk.run("""exec 3>/mnt/cairn/kept; echo one >&3
       systemctl reload cairn-mount@mnt-cairn; echo two >&3
       systemctl kill --signal KILL --kill-who=all cairn-mount@mnt-cairn; echo three >&3""")
     wait_for("another process", lambda: desk.run(process).strip() not in ("0", killed))
     wait_for("it to be ready", lambda: desk.attempt("systemctl is-active cairn-mount@mnt-cairn")[0] == 0)
     assert desk.run("cat /mnt/cairn/kept") == "one\ntwo\nthree\n"
+    assert desk.run("systemctl show -p MainPID reader; systemctl stop reader") == reader, "the mount must not wait for a service to stop"
     desk.run("cairn umount /mnt/cairn")  # this does not count as a failure
     show = "systemctl show -p ActiveState,Result cairn-mount@mnt-cairn"
     wait_for("the service to end", lambda: not {"ActiveState=active", "ActiveState=deactivating"} & set(desk.run(show).split()))
