@@ -28,10 +28,11 @@ UPGRADED = """
   cairn local up --dir /srv/cairn --mount /mnt
   cat /mnt/kept
   cairn local down --dir /srv/cairn
-  apt-get -q purge -y cairn
+  systemctl enable cairn-master cairn-chunkserver@flash cairn-mount@mnt cairn-mirror@db
+  apt-get -q purge -y cairn{,-master,-chunkserver}
   ! command -v cairn-master
   test -e /srv/cairn/local.conf && test -d /etc/cairn/tls
-  left=$(find /usr /lib/systemd -name 'cairn*' -o -name '*.cairn')
+  left=$(find /usr /lib/systemd /etc/systemd -name 'cairn*' -o -name '*.cairn')
   test -z "$left" || { echo "left: $left"; exit 1; }"""
 
 
