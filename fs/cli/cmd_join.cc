@@ -1,5 +1,6 @@
 // cairn join: adds this machine to a cluster.
 #include <cstdio>
+#include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <memory>
@@ -60,7 +61,18 @@ Result<JoinToken> read_token(const std::string& named) {
     if (!file) return errno_error("'" + named + "' is neither a token (cairn@...) nor a file with one");
     file >> text;
   }
+  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";  // from editors on Windows
+  if (text.starts_with(kByteOrderMark)) text.erase(0, kByteOrderMark.size());
   return decode_token(text);
+}
+
+// --disk and --label accept several values, so the parser also gives them a token's file that follows.
+void take_token_from(std::vector<std::string>& values, std::string& token) {
+  std::error_code ignored;
+  if (!token.empty() || values.size() < 2 || !std::filesystem::is_regular_file(values.back(), ignored)) return;
+  if (!read_token(values.back())) return;
+  token = values.back();
+  values.pop_back();
 }
 
 // An option that was given, but is for another role; empty: none.
@@ -75,7 +87,9 @@ std::string option_of_other_role(const JoinOptions& options, PeerRole role) {
   return !chunkserver && role != PeerRole::kMaster && !options.address.empty() ? "--address" : "";
 }
 
-int join(const JoinArguments& arguments) {
+int join(JoinArguments arguments) {
+  take_token_from(arguments.disks, arguments.token);
+  take_token_from(arguments.labels, arguments.token);
   Result<JoinToken> token = read_token(arguments.token);
   if (!token) return complain("join", token.error(), kExitUsage);
   const std::string role(to_string(token->role));

@@ -75,6 +75,21 @@ def a_mountpoint_may_have_any_name(c):
       test ! -e "$path/sbin"
     """)
     assert "use its target" in desk.attempt("ln -s /srv /link; cairn join --mount /link/ /root/token")[1]
+    assert "not a directory" in desk.attempt("cairn join --mount /etc/passwd /root/token")[1]
+
+
+def a_token_file_may_follow_the_disks_and_come_from_windows(c):
+    assert "nothing changed" in c.hosts["s3"].run("cairn join --disk /disk1 /disk2 /root/token")
+    assert "nothing changed" in c.hosts["s3"].run(r"printf '\xef\xbb\xbf' | cat - /root/token | cairn join")
+
+
+def a_missing_package_is_named(c):
+    desk = c.hosts["desk"]
+    desk.run("dpkg -r cairn-master cairn-chunkserver")
+    for role in ("master", "chunkserver"):
+        desk.write("/root/token", token(desk, role))
+        assert f"install the package cairn-{role}" in desk.attempt("cairn join /root/token")[1]
+        desk.run(f"test ! -e /etc/cairn/{role}.toml")
 
 
 def wrong_words_are_refused(c):
@@ -157,7 +172,8 @@ def main():
     folder = tempfile.mkdtemp(prefix="join-test-", dir=BUILD)
     cluster = Cluster(folder)
     try:
-        for step in (one_command_a_machine, the_same_join_changes_nothing, a_mountpoint_may_have_any_name, wrong_words_are_refused,
+        for step in (one_command_a_machine, the_same_join_changes_nothing, a_mountpoint_may_have_any_name,
+                     a_token_file_may_follow_the_disks_and_come_from_windows, a_missing_package_is_named, wrong_words_are_refused,
                      data_in_hidden_places_is_refused_by_both, the_index_of_a_hard_disk_goes_to_flash, a_reinstalled_machine_keeps_its_disks,
                      without_a_disk_the_directory_is_named, one_machine_with_a_host_name_is_a_cluster):
             step(cluster)

@@ -237,10 +237,30 @@ std::string mount_unit(const std::string& mountpoint) {
   return "cairn-mount@" + name;
 }
 
+// On such a mountpoint, the unit would fail and restart without end.
+Result<void> check_mountpoint(const std::string& mountpoint) {
+  std::error_code ignored;
+  const std::string path = without_trailing_slashes(mountpoint);
+  const stdfs::file_status status = stdfs::symlink_status(path, ignored);
+  if (stdfs::is_symlink(status)) {
+    return Error(ErrorCode::kInvalid,
+                 mountpoint + " is a symbolic link: use its target, " + stdfs::read_symlink(path, ignored).string());
+  }
+  if (!stdfs::exists(status) || stdfs::is_directory(status)) return {};
+  return Error(ErrorCode::kNotDirectory, mountpoint + " is not a directory: choose another mountpoint");
+}
+
 // As the package does. Without the directory's group, the servers could not read their keys.
 Result<void> restore_tls_folder() {
   if (::access(std::string(kSystemTlsFolder).c_str(), F_OK) == 0 || ::getgrnam("cairn") == nullptr) return {};
   return run_program({"install", "-d", "-m", "2755", "-g", "cairn", std::string(kSystemTlsFolder)});
+}
+
+Result<void> check_server_is_installed(PeerRole role) {
+  if (role != PeerRole::kMaster && role != PeerRole::kChunkserver) return {};
+  const std::string name = fmt::format("cairn-{}", to_string(role));
+  if (SystemdUnit(name).property("LoadState") != "not-found") return {};
+  return Error(ErrorCode::kNotFound, fmt::format("{0}.service does not exist: install the package {0}", name));
 }
 
 // One run of `cairn join`. Each role checks everything that it can before it changes anything.
@@ -441,10 +461,7 @@ Result<std::string> Join::as_master() {
 }
 
 Result<std::string> Join::as_client() {
-  std::error_code not_a_link;
-  const stdfs::path target = stdfs::read_symlink(without_trailing_slashes(options_.mountpoint), not_a_link);
-  if (!not_a_link)
-    return Error(ErrorCode::kInvalid, options_.mountpoint + " is a symbolic link: use its target, " + target.string());
+  if (const Result<void> usable = check_mountpoint(options_.mountpoint); !usable) return usable.error();
   const std::string path = std::string(kConfigFolder) + "/mount.conf";
   const Result<std::string> before = read_if_exists(path);
   if (!before) return before.error();
@@ -489,6 +506,7 @@ Result<void> join_cluster(const JoinToken& token, const JoinOptions& options, co
   if (!masters) return masters.error();
   if (::geteuid() != 0)
     return Error(ErrorCode::kPermission, "must run as root: it writes to /etc/cairn and starts a systemd unit");
+  if (const Result<void> installed = check_server_is_installed(token.role); !installed) return installed;
   const Result<CertificateChoice> choice = choose_certificate(token, kConfigFolder, options.force, wall_time_now());
   if (!choice) return choice.error();
   if (!choice->note.empty()) report.step("note: " + choice->note);
