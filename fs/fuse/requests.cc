@@ -458,6 +458,7 @@ void Requests::handle_files(fuse_lowlevel_ops& ops) {
     // After a write through its pages, the kernel sends an FSYNC if the file is open with O_SYNC. For a direct handle
     // it sends none.
     if (how.way == PageTraffic::WriteWay::kDirect) how.sync = file->flags & O_SYNC;
+    how.o_direct = (file->flags & O_DIRECT) != 0 && how.way == PageTraffic::WriteWay::kDirect;
     Buffer data = own.channel_.take_written();
     Reply reply = own.reply_to(request, nullptr, data.memory_bytes());
     own.start(fuse_ops::write(own.mount_, std::move(reply), InodeId(inode), file->fh, static_cast<uint64_t>(offset),

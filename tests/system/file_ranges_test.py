@@ -1,6 +1,7 @@
 """Ranges of files on real mounts: the modes of fallocate, SEEK_DATA and SEEK_HOLE, and the space that files use. The
 same calls in a local directory must give the same results."""
 
+import ctypes
 import errno
 import os
 import random
@@ -8,7 +9,7 @@ import signal
 import subprocess
 import tempfile
 
-from local_cluster import main, run, wait_ended, wait_for, wait_for_data
+from local_cluster import CAIRN, main, run, wait_ended, wait_for, wait_for_data
 from support.system_calls import COLLAPSE, INSERT, KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE, fallocate, outcome
 
 PAGE = 4096
@@ -353,6 +354,24 @@ def test_a_sparse_copy_takes_no_more_than_the_file(cluster):
     cluster.umount(mount)
 
 
+def test_a_failed_direct_write_keeps_the_data_of_others(cluster):
+    cluster.up()
+    one, two = cluster.mount("one"), cluster.mount("two")
+    run([CAIRN, "quota", "set", one, "--bytes", "1MiB"])
+    with open(os.open(f"{one}/file", os.O_CREAT | os.O_RDWR | os.O_DIRECT), "r+b", buffering=0) as ours, \
+            open(f"{two}/file", "r+b", buffering=0) as theirs:
+        fd = ours.fileno()
+        libc = ctypes.CDLL(None)
+        over_quota, bad_address = (b"x", 1, ctypes.c_long(CHUNK)), (None, 1, ctypes.c_long(0))
+        # To notice the second failure, the mount must be allowed to trace this process.
+        for arguments in (over_quota, bad_address) if os.geteuid() == 0 else (over_quota,):
+            os.pwrite(theirs.fileno(), b"theirs", 0)
+            assert libc.pwrite(fd, *arguments) == -1
+            assert os.pread(theirs.fileno(), PAGE, 0) == b"theirs"
+            os.ftruncate(fd, 0)
+            assert os.fstat(theirs.fileno()).st_size == 0
+
+
 if __name__ == "__main__":
     main([
         test_each_call_does_what_it_does_locally,
@@ -364,4 +383,5 @@ if __name__ == "__main__":
         test_the_other_mount_sees_it_at_once,
         test_who_is_killed_while_it_asks_harms_nobody,
         test_a_sparse_copy_takes_no_more_than_the_file,
+        test_a_failed_direct_write_keeps_the_data_of_others,
     ])

@@ -87,6 +87,16 @@ void KernelInode::read_ended(uint64_t end) {
   keep();
 }
 
+void KernelInode::o_direct_write_ended(TimePoint began, bool failed) {
+  has_o_direct_ = true;
+  if (failed) o_direct_failed_ = all_.clock_.now();
+  if (began <= o_direct_failed_) rollback_until_ = all_.clock_.now() + kRollbackWithin;
+}
+
+bool KernelInode::take_o_direct_failure() {
+  return all_.clock_.now() < std::exchange(rollback_until_, {});
+}
+
 void KernelInode::linked(InodeId directory) {
   link_ = {.directory = directory, .until = all_.clock_.now() + kTakenWithin};
 }

@@ -112,6 +112,14 @@ class KernelInode {
   std::optional<Link> link_before(uint64_t size) const;
   void link_applied(const Link& link) { link_ = link_ == link ? Link() : link_; }
 
+  // If a write with O_DIRECT fails past the kernel's size, the kernel truncates the file to that size: a rollback.
+  void used_with_o_direct() { has_o_direct_ = true; }
+  bool has_o_direct() const { return has_o_direct_; }
+  // A WRITE with O_DIRECT is answered. The parts of a large write run in parallel, and the rollback follows the last.
+  void o_direct_write_ended(TimePoint began, bool failed);
+  // Whether such a write has failed a moment ago. True only once.
+  bool take_o_direct_failure();
+
   // ---------------------------------------------------------------- its owner
 
   // The kernel checks permissions against its own copy of the owner. It ignores an answer that a change has overtaken,
@@ -230,6 +238,8 @@ class KernelInode {
   friend class InodeRecall;
   friend class OwnChange;
 
+  static constexpr Duration kRollbackWithin = std::chrono::seconds(10);
+
   struct Directory {
     Attributes told;  // the latest ones; inode 0: none
     DirectoryNames names;
@@ -271,10 +281,13 @@ class KernelInode {
   bool drop_inherited_ = false;
   bool extending_ = false;
   bool copy_was_shared_ = false;
+  bool has_o_direct_ = false;
   uint32_t drops_ = 0;
   Owners owners_;
   TimePoint old_owner_until_{};  // answers with an old owner may be applied until then
   TimePoint attributes_until_{};
+  TimePoint o_direct_failed_{};
+  TimePoint rollback_until_{};
   Link link_;  // the latest one
   std::optional<uint64_t> size_;
   uint64_t size_min_ = UINT64_MAX;  // the kernel's size is at least this; it always applies the first answer

@@ -145,4 +145,13 @@ bool may_rename_by(std::string_view call) {
   return std::ranges::count(kRenames, number) > 0;
 }
 
+std::optional<bool> is_writing_by(std::string_view call) {
+  constexpr std::array kWrites{SYS_write, SYS_pwrite64, SYS_writev, SYS_pwritev, SYS_pwritev2, SYS_io_submit};
+  int number = -1;
+  std::from_chars(call.data(), call.data() + call.size(), number);
+  if (call.ends_with(" 0x0\n")) return std::nullopt;  // a thread of the kernel
+  if (number == SYS_ftruncate) return false;
+  return std::ranges::count(kWrites, number) > 0 ? std::optional(true) : std::nullopt;
+}
+
 }  // namespace cairn

@@ -58,5 +58,7 @@ bool is_ending_by(std::string_view status);
 std::optional<CallerInfo::Identity> identity_in(std::string_view status);
 // Parses /proc/THREAD/syscall. False only if the thread certainly makes another call than a rename.
 bool may_rename_by(std::string_view call);
+// Likewise. True if the thread writes to a file, false if it calls ftruncate(2), and otherwise none.
+std::optional<bool> is_writing_by(std::string_view call);
 
 }  // namespace cairn

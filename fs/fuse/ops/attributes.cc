@@ -35,6 +35,13 @@ Result<AttributesView> last_ones(Mount& mount, InodeId inode, const Error& error
   return AttributesView{.attributes = *removed};
 }
 
+// The kernel's rollback of a failed write looks like ftruncate(2). Without /proc, only the failure tells them apart.
+Task<bool> may_be_rollback(Mount& mount, InodeRef inode, int thread) {
+  const bool has_failed = inode->take_o_direct_failure();
+  const std::string call = co_await system_call_of(mount, thread);
+  co_return is_writing_by(call).value_or(has_failed);
+}
+
 }  // namespace
 
 // ---------------------------------------------------------------- attributes
@@ -72,6 +79,16 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
 
 Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Changes changes, Caller caller) {
   InodeRef inode = mount.inodes.get(id);
+  if (changes.size && changes.handle != 0 && inode->has_o_direct()) {
+    // A rollback would cut off what other mounts have written past the kernel's size. The kernel ignores this error.
+    const bool refused = co_await may_be_rollback(mount, inode, reply.caller());
+    if (refused) {
+      inode->read_ended(*changes.size);  // the kernel has not counted the parts that succeeded
+      reply.error(EIO);
+      co_await mount.notifier.drop_pages(inode);
+      co_return;
+    }
+  }
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, id);
   // Data that programs have stored in mappings is older than this change. But the kernel would write it back later, and
   // thereby change the file's time again. (If the size changes, too, the kernel sends that data only after the answer,

@@ -191,6 +191,7 @@ Task<void> create(Mount& mount, Reply reply, InodeId parent, std::string name, C
   if (mount.throttle.is_on() && name.empty()) mount.throttle.inherit(inode->id(), parent);
   const fuse_file_info file = file_info(made->handle, *inode, how.flags, true);
   if (may_map(how.flags)) inode->opened_for_mapping();
+  if ((how.flags & O_DIRECT) != 0) inode->used_with_o_direct();
   if (!mount.answers.created(reply, *directory, name, made->entry, file))
     co_await undo_open(mount, inode->id(), made->handle, how.flags);
 }
@@ -210,6 +211,7 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
   bool flushes = !busy || mount.file_system.has_locks(id);
   const fuse_file_info file = file_info(opened->handle, *inode, flags, flushes);
   if (may_map(flags)) inode->opened_for_mapping();
+  if ((flags & O_DIRECT) != 0) inode->used_with_o_direct();
   if (!reply.opened(file)) co_await undo_open(mount, id, opened->handle, flags);
 }
 
@@ -282,7 +284,9 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   const bool direct = how.way == WriteWay::kDirect;
   const uint64_t size = data.size();
   if (!direct) inode->pages_given();
-  PageTraffic::Write write(inode->traffic(), {offset, offset + size}, mount.clock.now(), how.way);
+  const TimePoint began = mount.clock.now();
+  PageTraffic::Write write(inode->traffic(), {offset, offset + size}, began, how.way);
+  if (how.o_direct) reply.before_giving_up([&] { inode->o_direct_write_ended(began, true); });
   if (mount.throttle.is_on()) {
     if (how.way == WriteWay::kMapped) {
       co_await mount.throttle.write_back(id, size);
@@ -296,6 +300,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
     dropped = co_await mount.privileges.drop_before_write(inode, handle, how.caller, how.kill_set_id, wanted);
   std::optional<KernelInode::Dropping> dropping;  // begins before the answer, which commits it
   if (!dropped) {
+    if (how.o_direct && reply.wanted()) inode->o_direct_write_ended(began, true);
     dropping.emplace(*inode);
     reply.error(dropped.error());
     write.answered();
@@ -324,6 +329,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
                                          may_be_split_after({offset, offset + size}, inode->traffic().kernel()));
   const bool elsewhere = at != offset && !direct;
   if (!written || elsewhere) dropping.emplace(*inode);
+  if (how.o_direct && reply.wanted()) inode->o_direct_write_ended(began, !written);
   bool known = written ? reply.written(size) : reply.error(written.error());
   write.answered();
   // The kernel's pages may be wrong: they may contain data that was not written, or that was appended elsewhere than at

@@ -48,7 +48,7 @@ Task<void> lookup_parent(Mount& mount, Reply reply, InodeId directory) {
   co_await lookup_self(mount, std::move(reply), parent);
 }
 
-// `call` is shared with may_rename(), which may stop waiting.
+// `call` is shared with system_call_of(), which may stop waiting.
 Task<void> read_system_call(Mount& mount, int thread, std::shared_ptr<std::optional<std::string>> call) {
   const Result<std::string> text = co_await mount.channel.system_call(thread);
   *call = text.value_or(std::string());
@@ -56,20 +56,8 @@ Task<void> read_system_call(Mount& mount, int thread, std::shared_ptr<std::optio
 
 // False if /proc shows that the thread makes another call.
 Task<bool> may_rename(Mount& mount, int thread) {
-  constexpr Duration kWait = std::chrono::seconds(1);
-  constexpr Duration kPoll = std::chrono::microseconds(200);
-  const std::string running = "running\n";  // the thread has sent its request, but does not sleep yet
-  const auto call = std::make_shared<std::optional<std::string>>(running);
-  for (const TimePoint end = mount.clock.now() + kWait; thread != 0 && mount.clock.now() < end;) {
-    if (*call == running) {
-      call->reset();
-      mount.tasks.spawn(read_system_call(mount, thread, call));
-    }
-    if (const std::string text = call->value_or(running); text != running) co_return may_rename_by(text);
-    const Result<void> slept = co_await mount.tasks.sleep_for(kPoll);
-    if (!slept) break;
-  }
-  co_return true;
+  const std::string call = co_await system_call_of(mount, thread);
+  co_return may_rename_by(call);
 }
 
 // Whether the thread may be renaming `source`, another name under which the kernel has the entry's inode, although that
@@ -107,6 +95,23 @@ TimePoint uncovered_until(Mount& mount, InodeId from, const KernelInode& to, std
 }
 
 }  // namespace
+
+Task<std::string> system_call_of(Mount& mount, int thread) {
+  constexpr Duration kWait = std::chrono::seconds(1);
+  constexpr Duration kPoll = std::chrono::microseconds(200);
+  const std::string running = "running\n";  // the thread has sent its request, but does not sleep yet
+  const auto call = std::make_shared<std::optional<std::string>>(running);
+  for (const TimePoint end = mount.clock.now() + kWait; thread != 0 && mount.clock.now() < end;) {
+    if (*call == running) {
+      call->reset();
+      mount.tasks.spawn(read_system_call(mount, thread, call));
+    }
+    if (std::string text = call->value_or(running); text != running) co_return text;
+    const Result<void> slept = co_await mount.tasks.sleep_for(kPoll);
+    if (!slept) break;
+  }
+  co_return std::string();
+}
 
 // ---------------------------------------------------------------- looking up
 

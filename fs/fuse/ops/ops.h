@@ -58,6 +58,8 @@ struct Mount {
 
 // ---------------------------------------------------------------- names.cc
 
+// The text of /proc/THREAD/syscall for a thread that waits for this mount. Empty if it is unknown.
+Task<std::string> system_call_of(Mount& mount, int thread);
 // Only NFS servers look up "." and "..".
 Task<void> lookup(Mount& mount, Reply reply, InodeId parent, std::string name);
 Task<void> make_node(Mount& mount, Reply reply, InodeId parent, std::string name, uint32_t mode, uint32_t rdev,
@@ -117,6 +119,7 @@ Task<void> read(Mount& mount, Reply reply, InodeId inode, uint64_t handle, uint6
 struct WriteHow {
   PageTraffic::WriteWay way = PageTraffic::WriteWay::kPages;
   bool append = false;
+  bool o_direct = false;
   bool kill_set_id = false;
   int sync = 0;  // O_SYNC or O_DSYNC, if the kernel leaves that to the mount
   Caller caller;
