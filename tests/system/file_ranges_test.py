@@ -3,6 +3,7 @@ same calls in a local directory must give the same results."""
 
 import ctypes
 import errno
+import mmap
 import os
 import random
 import signal
@@ -372,6 +373,29 @@ def test_a_failed_direct_write_keeps_the_data_of_others(cluster):
             assert os.fstat(theirs.fileno()).st_size == 0
 
 
+def test_the_last_cached_page_keeps_the_data_of_others(cluster):
+    """The kernel clears that page from the size that it knows."""
+    def store(_, mapping):
+        mapping[0] = 1
+        mapping.flush()
+
+    cluster.up()
+    one, two = cluster.mount("one"), cluster.mount("two")
+    changes = [lambda fd, _: os.pwrite(fd, b"a", 2000), lambda fd, _: os.pwrite(fd, b"a", 2 * PAGE),
+               lambda fd, _: fallocate(fd, 0, PAGE, PAGE), store]
+    for number, change in enumerate(changes):
+        with open(f"{one}/{number}", "w+b", buffering=0) as ours, open(f"{two}/{number}", "r+b", buffering=0) as theirs:
+            fd = ours.fileno()
+            ours.write(b"a" * 100)
+            with mmap.mmap(fd, 100) as mapping:
+                os.pwrite(theirs.fileno(), b"b" * 1000, 100)
+                os.pwrite(fd, b"a", 0)
+                os.fsync(fd)
+                os.pread(fd, 100, 0)
+                change(fd, mapping)
+                assert os.pread(fd, 1000, 100) == b"b" * 1000, number
+
+
 if __name__ == "__main__":
     main([
         test_each_call_does_what_it_does_locally,
@@ -384,4 +408,5 @@ if __name__ == "__main__":
         test_who_is_killed_while_it_asks_harms_nobody,
         test_a_sparse_copy_takes_no_more_than_the_file,
         test_a_failed_direct_write_keeps_the_data_of_others,
+        test_the_last_cached_page_keeps_the_data_of_others,
     ])

@@ -28,6 +28,7 @@ void KernelInode::told(const Attributes& attributes, Duration time) {
   if (lookups_ == 0) return;  // the kernel has forgotten it since it asked
   size_ = attributes.size;
   size_min_ = std::min(size_min_, attributes.size);
+  read_end_ = std::min(read_end_, attributes.size);
   owner_told({.uid = attributes.uid, .gid = attributes.gid});
   if (attributes.type == FileType::kDirectory) directory().told = attributes;
   if (directory_ && attributes.nlink > 0 && !lookup_error()) directory_->may_be_lost = false;
@@ -73,6 +74,7 @@ std::optional<ErrorCode> KernelInode::lookup_error() const {
 
 void KernelInode::size_told(uint64_t size) {
   size_ = size_min_ = size;
+  if (size == 0) read_end_ = 0;
   keep();
 }
 
@@ -84,6 +86,22 @@ void KernelInode::size_written(uint64_t end) {
 void KernelInode::read_ended(uint64_t end) {
   size_min_ = std::min(size_min_, end);
   size_.reset();
+  keep();
+}
+
+// The kernel reads no page past its size, so only the highest one can be its last.
+void KernelInode::read_up_to(uint64_t end) {
+  if (end <= std::max(size_min_, read_end_)) return;
+  read_end_ = end;
+  keep();
+}
+
+void KernelInode::tail_cleared(uint64_t end) {
+  if (size_min_ < std::min(end, read_end_)) cleared_end_ = read_end_;
+}
+
+void KernelInode::cleared_page_dropped(uint64_t end) {
+  if (cleared_end_ == end) cleared_end_ = 0;
   keep();
 }
 
@@ -257,7 +275,7 @@ KernelInode::Dropping::~Dropping() {
 }
 
 void KernelInode::pages_dropped(Moment given_last) {
-  if (pages_ == given_last) pages_ = 0;
+  if (pages_ == given_last) pages_ = read_end_ = 0;
 }
 
 PageTraffic& KernelInode::traffic() {
@@ -325,7 +343,8 @@ void KernelInode::keep() {
                        .mode = static_cast<uint16_t>(directory_ ? directory_->told.mode : 0),
                        .type = static_cast<uint8_t>(type_)};
   if (may_have_pages()) kept.flags |= KeptKernelInode::kPages;
-  if (dropping()) kept.flags |= KeptKernelInode::kDropping;
+  const bool has_unknown_tail = cleared_end_ != 0 || (size_min_ != 0 && read_end_ > size_min_);
+  if (dropping() || has_unknown_tail) kept.flags |= KeptKernelInode::kDropping;
   if (owners_.known()) kept.flags |= KeptKernelInode::kOwnerKnown;
   if (directory_ && directory_->may_be_lost) kept.flags |= KeptKernelInode::kMayBeLost;
   if (is_directory()) return all_.memory_->put(record_, kept, std::string(bytes_of_record(parent_.value)) + name_);
@@ -465,6 +484,7 @@ void KernelInode::forgotten() {
   attributes_until_ = {};
   size_.reset();
   size_min_ = UINT64_MAX;
+  read_end_ = cleared_end_ = 0;
   owners_ = {};
   pages_ = 0;
   mapping_handles_ = 0;

@@ -96,6 +96,15 @@ class KernelInode {
   // Whether the kernel's size may be smaller, because it may have ignored answers.
   bool may_end_before(uint64_t size) const { return extending_ || size_min_ < size; }
   uint64_t size_min() const { return size_min_; }
+  // The kernel reads whole pages, so its last one may have data that other mounts have written past its size. Recent
+  // kernels replace that data with zeros when they extend the file, or write the page back.
+  // A READ returns data up to `end`.
+  void read_up_to(uint64_t end);
+  // The kernel clears its last page from its size on, if that is below `end`.
+  void tail_cleared(uint64_t end);
+  // The end of the data that the kernel may have cleared; 0: none. That page must be dropped.
+  uint64_t cleared_end() const { return cleared_end_; }
+  void cleared_page_dropped(uint64_t end);
   // A notice of SizeNotices is under way.
   bool extending() const { return extending_; }
   void set_extending(bool extending) { extending_ = extending; }
@@ -291,6 +300,8 @@ class KernelInode {
   Link link_;  // the latest one
   std::optional<uint64_t> size_;
   uint64_t size_min_ = UINT64_MAX;  // the kernel's size is at least this; it always applies the first answer
+  uint64_t read_end_ = 0;           // the highest end of a READ past `size_min_`
+  uint64_t cleared_end_ = 0;
   Moment pages_ = 0;
   uint32_t mapping_handles_ = 0;
   InodeId parent_;

@@ -59,7 +59,9 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
     InodeRef known = mount.inodes.get(inode);
     const uint64_t size = view->attributes.size;
     end = std::min(end, size);
-    if (std::optional<KernelInode::Link> link = known->link_before(size)) {
+    if (known->cleared_end() != 0) {
+      co_await drop_cleared_page(mount, known);  // a larger size would reveal its zeros
+    } else if (std::optional<KernelInode::Link> link = known->link_before(size)) {
       co_await mount.notifier.wait_for_link(known, *link);
     } else if (end > 0 && known->may_end_before(end)) {
       const bool extended = co_await mount.notifier.sizes().extend(known, size);
@@ -115,6 +117,8 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
     co_await mount.notifier.sizes().wait(inode);
     view->valid_for = {};  // a recall may have passed
   }
+  // The kernel truncates no page if it already has this size.
+  if (changes.size) inode->tail_cleared(kFileEnd);
   if (changes.size && reply.wanted()) inode->size_told(view->attributes.size);
   // Before Linux 6.15, the kernel uses these attributes even if they were invalidated before it received them.
   if (!mount.channel.checks_setattr()) view->valid_for = {};
@@ -123,6 +127,7 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
   } else if (changes.size) {
     co_await mount.notifier.forget_pages(id);  // the call was interrupted, so the kernel has not truncated them
   }
+  if (inode->cleared_end() != 0) co_await drop_cleared_page(mount, inode);
 }
 
 // ---------------------------------------------------------------- extended attributes

@@ -170,7 +170,35 @@ Task<void> drop_pages_behind(Mount& mount, InodeRef inode, PageTraffic::Write* w
   }
 }
 
+// Call it before an answer that makes the kernel extend the file to `end`.
+Task<void> prepare_extension(Mount& mount, InodeRef inode, uint64_t end) {
+  const ByteRange added{inode->size_min(), end};
+  if (added.begin >= end) co_return;
+  inode->tail_cleared(end);
+  // The kernel would clear its last page after the answer, when a program may have read it again. With the right size,
+  // it clears nothing.
+  bool needs_size = inode->cleared_end() != 0 || inode->is_contended() || inode->traffic().read_or_written_back(added);
+  while (needs_size) {
+    const Result<AttributesView> view = co_await mount.file_system.get_attributes(inode->id());
+    if (!view || !inode->may_end_before(view->attributes.size)) break;
+    const bool extended = co_await mount.notifier.sizes().extend(inode, view->attributes.size);
+    needs_size = !extended;
+  }
+  if (inode->cleared_end() != 0) co_await drop_cleared_page(mount, inode);
+}
+
 }  // namespace
+
+Task<void> drop_cleared_page(Mount& mount, InodeRef inode) {
+  const uint64_t end = inode->cleared_end();
+  const ByteRange page = inode->traffic().kernel().page_of(end - 1);
+  if (inode->traffic().partial_pages(page, kNever).empty()) {
+    co_await mount.notifier.drop_range(inode, page);
+  } else {
+    co_await mount.notifier.drop_pages(inode);  // only this call does not wait for a page that a WRITE holds
+  }
+  inode->cleared_page_dropped(end);
+}
 
 // ---------------------------------------------------------------- opening and closing
 
@@ -258,6 +286,7 @@ Task<void> read(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_t
   if (mount.throttle.is_on() && data) co_await mount.throttle.read(&reply, id, payload_size(*data));
   while (read.is_old())
     data = co_await mount.file_system.read(handle, offset, size);
+  if (data && payload_size(*data) > 0) inode->read_up_to(offset + payload_size(*data));
   if (mount.read_answers.suits(data, size) && read.may_answer_later()) {
     co_await mount.read_answers.send(&reply, std::move(*data));
     co_return;
@@ -284,6 +313,9 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   const bool direct = how.way == WriteWay::kDirect;
   const uint64_t size = data.size();
   if (!direct) inode->pages_given();
+  const bool mapped = how.way == WriteWay::kMapped;
+  if (!mapped) inode->tail_cleared(offset);
+  if (mapped && size % inode->traffic().kernel().page_bytes != 0) inode->tail_cleared(kFileEnd);
   const TimePoint began = mount.clock.now();
   PageTraffic::Write write(inode->traffic(), {offset, offset + size}, began, how.way);
   if (how.o_direct) reply.before_giving_up([&] { inode->o_direct_write_ended(began, true); });
@@ -322,6 +354,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   inode->attributes_change();
   // Kernels before 6.6 keep their pages as they were.
   if (direct && inode->may_have_pages()) co_await mount.notifier.drop_range(inode, {at, at + size});
+  if (!mapped && inode->cleared_end() != 0) co_await drop_cleared_page(mount, inode);
   if (write.was_read()) co_await drop_pages_behind(mount, inode, &write);
   if (written) inode->size_written(offset + size);
   if (written && how.way != WriteWay::kMapped)
@@ -336,6 +369,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   // the end that the kernel knew, or they may lack data that was written, because the caller is being killed. Drop them
   // after the answer, because until then the kernel holds the page that was written in part.
   if (dropping || !known) co_await mount.notifier.drop_pages(inode);
+  if (mapped && inode->cleared_end() != 0) co_await drop_cleared_page(mount, inode);
 }
 
 Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, int mode, uint64_t offset,
@@ -362,6 +396,7 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
   PageTraffic::Write write(inode->traffic(), {offset, offset + length}, mount.clock.now(), WriteWay::kDirect);
   Result<void> done = co_await mount.file_system.change_range(handle, change, offset, length, keep_size, wanted);
   inode->attributes_change();
+  if (done && !keep_size) co_await prepare_extension(mount, inode, offset + length);
   if (zero && write.was_read()) co_await drop_pages_behind(mount, inode, &write);
   if (done && !keep_size) inode->size_written(offset + length);
   std::optional<KernelInode::Dropping> dropping;
@@ -391,6 +426,7 @@ Task<void> copy_range(Mount& mount, Reply reply, Copy copy, Caller caller) {
   inode->set_copy_was_shared(copied && copy.range.begin % kChunkSizeBytes == 0);
   if (copied) {
     inode->attributes_change();
+    co_await prepare_extension(mount, inode, copy.range.begin);
     if (write.was_read()) co_await drop_pages_behind(mount, inode, &write);
     inode->size_written(copy.range.begin + *copied);
     if (mount.throttle.is_on()) {
