@@ -396,6 +396,18 @@ def test_the_last_cached_page_keeps_the_data_of_others(cluster):
                 assert os.pread(fd, 1000, 100) == b"b" * 1000, number
 
 
+def test_stores_into_a_hole_count_as_blocks(cluster):
+    """Otherwise `tar --sparse` archives zeros. It does not run here, because a new process would write the mapping back."""
+    cluster.up()
+    path = f"{cluster.mount()}/file"
+    with open(path, "w+b") as file:
+        file.truncate(4 * PAGE)
+        with mmap.mmap(file.fileno(), 0) as mapping:
+            mapping[PAGE] = 1
+            with open(path, "rb") as reader:
+                assert os.fstat(reader.fileno()).st_blocks > 0
+
+
 if __name__ == "__main__":
     main([
         test_each_call_does_what_it_does_locally,
@@ -409,4 +421,5 @@ if __name__ == "__main__":
         test_a_sparse_copy_takes_no_more_than_the_file,
         test_a_failed_direct_write_keeps_the_data_of_others,
         test_the_last_cached_page_keeps_the_data_of_others,
+        test_stores_into_a_hole_count_as_blocks,
     ])

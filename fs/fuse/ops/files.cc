@@ -233,6 +233,10 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
     if ((flags & O_TRUNC) != 0 && opened.error().as_errno() == EIO) co_await mount.notifier.forget_pages(id);
     co_return;
   }
+  // `tar --sparse` does not read a file without blocks, so stores into a mapping must count before its fstat(2).
+  const bool looks_empty = opened->attributes.allocated_bytes == 0 && opened->attributes.size > 0;
+  if (looks_empty && !open_flags(flags).write && inode->may_have_dirty_pages())
+    co_await mount.notifier.drop_pages(inode);
   // Without these reports, closing a descriptor does not release locks that its process takes later. They are released
   // with the RELEASE of the handle through which they were taken.
   bool busy = !open_flags(flags).write && mount.openers.opens(reply.caller(), mount.clock.now());
