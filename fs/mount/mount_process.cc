@@ -10,6 +10,7 @@
 #include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/base/log_thread.h"
+#include "common/runtime/backoff.h"
 #include "common/runtime/notify_ready.h"
 
 namespace cairn {
@@ -371,9 +372,27 @@ Task<void> MountProcess::detach() {
     if (!changed) break;
   }
   // The abort would drop all stores into mappings that the kernel has not written back yet.
-  if (!over_) co_await file_system_->write_mappings();
+  if (!over_) co_await write_mappings();
   if (!over_) log_info("mount.still_used", "mountpoint={} action=abort", quoted(options_.mountpoint));
   end_ = SessionEnd::kUnmounted;
+}
+
+// Without a master, each dirty page would wait for its own timeout. So this gives up when one request has timed out.
+Task<void> MountProcess::write_mappings() {
+  TaskGroup writing(world_.executor(), world_.clock());
+  writing.spawn(file_system_->write_mappings());
+  const TimePoint slow = world_.clock().now() + kDetachGrace;  // clean pages need no master, and take less
+  for (Backoff pauses(10ms, 1s); writing.size() > 0;) {
+    (void)co_await writing.sleep_for(pauses.next());
+    if (writing.size() == 0 || world_.clock().now() < slow) continue;
+    const Result<StatFsReply> answer = co_await file_system_->stat_fs(kRootInode);
+    if (answer || answer.error().as_errno() != EIO || writing.size() == 0) continue;
+    log_error("mount.not_flushed", "error={} pid={}", quoted("no master answers: stores into mappings are lost"),
+              ::getpid());
+    session_->abort();
+    break;
+  }
+  co_await writing.stop();
 }
 
 Task<void> MountProcess::detach_on_pool() {

@@ -63,6 +63,7 @@ class MountProcess {
   Task<void> watch_signals();
   Task<void> watch_session();
   Task<void> detach();
+  Task<void> write_mappings();
   Task<void> detach_on_pool();
   Task<int> finish();
   void log_unsynced();

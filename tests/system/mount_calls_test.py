@@ -225,6 +225,25 @@ def the_term_signal_keeps_stores_into_mappings(cluster):
         assert f.read() == "new"
 
 
+def the_term_signal_waits_only_once_for_the_masters(cluster):
+    cluster.up()
+    mnt, other = cluster.mount(options="master_timeout=2s"), cluster.mount("other")
+    watchdog, master = int(cluster.mount_pids(mnt)["guardian_pid"]), cluster.pid("master")
+    pages = 20
+    with open(f"{other}/file", "wb") as f:
+        f.truncate(pages * mmap.PAGESIZE)
+    fd = os.open(f"{mnt}/file", os.O_RDWR)
+    with mmap.mmap(fd, 0) as mapping:
+        os.close(fd)
+        mapping[:] = b"x" * len(mapping)
+        os.kill(master, signal.SIGKILL)
+        os.kill(watchdog, signal.SIGTERM)
+        wait_ended("the mount", watchdog)
+    cluster.start("master")
+    assert 0 < cluster.log_text().count("client.pages_not_written") < pages / 2
+    assert "mount.not_flushed" in cluster.log_text()
+
+
 def a_mount_leaves_its_callers_process_group_when_it_is_ready(cluster):
     """Only the automounter's process group may use an automount point while it is being mounted."""
     cluster.up()
@@ -470,6 +489,6 @@ main([umount_reports_losses_without_a_log_file,
       umount_names_the_copies_of_a_mount, commands_name_a_stopped_mount, a_signal_ends_the_wait_for_the_masters,
       linux_6_1_has_unnamed_files_but_no_idmapped_mounts, the_source_of_a_mount_separates_its_masters,
       a_read_has_all_appends_while_more_follow,
-      the_term_signal_keeps_stores_into_mappings,
+      the_term_signal_keeps_stores_into_mappings, the_term_signal_waits_only_once_for_the_masters,
       a_mount_leaves_its_callers_process_group_when_it_is_ready,
       mount_anyway_hides_the_mountpoint_until_a_master_answers])
