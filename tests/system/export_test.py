@@ -324,6 +324,13 @@ def root_of_a_guest_is_not_root(cluster):
     os.chmod(cluster.folder, 0o755)
     as_user(ALICE, "sh", "-c", f"echo more >> {guest}/alices && echo own > {guest}/own")
     assert os.stat(f"{guest}/own").st_uid == ALICE
+    for mode, data in ("ab", b"more"), ("wb", b""):
+        write(f"{mnt}/shared/plain/program")
+        os.chmod(f"{mnt}/shared/plain/program", 0o6777)
+        assert os.stat(f"{guest}/plain/program").st_mode & stat.S_ISUID
+        with open(f"{guest}/plain/program", mode) as f:
+            f.write(data)
+        assert [stat.S_IMODE(os.stat(f"{top}/plain/program").st_mode) for top in (guest, f"{mnt}/shared")] == [0o777] * 2
 
     laptop = guests.mount("laptop", subdir="shared", options=",allow_other")
     with fails(errno.EACCES):

@@ -40,6 +40,7 @@ Task<Result<bool>> extend_locally(Client& client, Inode& inode, SetAttributesOp 
 Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSystem::Changes changes) {
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly);
   if (changes.size && *changes.size > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
+  if (changes.size && client.master.actor()) changes.clear_set_id = true;  // also for root, as in prepare_write()
   Inode& inode = client.inodes.get(id);
   Using use(inode);
   const bool done_before = client.effects.has_earlier(changes.request);

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/namespace/attribute_changes.h"
 #include "fs/client/client.h"
 
 namespace cairn::ops {
@@ -87,6 +88,17 @@ Error pages_lost(Client& client, InodeId inode, uint64_t offset, Error error) {
   log_warning("client.pages_not_written", "inode={} offset={} error={}", inode, offset, quoted(error.message()));
   return error;
 }
+
+// The kernel lets root keep the set-id bits in a write, but an export that maps users grants no such right.
+Task<Result<void>> clear_set_id_of_guest(Client& client, Inode& inode) {
+  Attributes cleared = inode.attributes;
+  clear_set_id(cleared);
+  if (cleared.mode == inode.attributes.mode) co_return Result<void>();
+  const Result<AttributesView> changed = co_await set_attributes(client, inode.id(), {.clear_set_id = true});
+  if (!changed) co_return changed.error();
+  if (client.view.kernel()) co_await client.view.kernel()->forget_attributes(inode.id());
+  co_return Result<void>();
+}
 }  // namespace
 
 // The handle's errors are left alone unless a program waits for the result of a write (`wanted`).
@@ -97,9 +109,10 @@ Task<Result<Attributes>> prepare_write(Client& client, HandleId id, StillWanted 
   if (!wanted || wanted()) unseen = client.handles.unseen_error_of_write(*handle);
   if (!unseen) co_return unseen.error();
   Inode& inode = handle->inode;
-  if (const Attributes* attributes = client.view.known(inode.id())) co_return *attributes;
   Using use(inode);
-  Result<void> leased = co_await client.files.writer(inode).take_lease();
+  Result<void> leased;
+  if (!client.view.known(inode.id())) leased = co_await client.files.writer(inode).take_lease();
+  if (leased && client.master.actor()) leased = co_await clear_set_id_of_guest(client, inode);
   if (leased) co_return inode.attributes;
   if (!wanted || wanted()) client.handles.write_error_told(id, leased.error());
   co_return leased.error();
