@@ -148,7 +148,7 @@ cairn_system_test(permissions_test permissions_test.py LABELS ci)
 # fallocate, SEEK_DATA, SEEK_HOLE, and invalid or extreme arguments behave as in a local directory.
 cairn_system_test(file_ranges_test file_ranges_test.py LABELS ci)
 # Files without a name, access times, subdirectory mounts, users' mounts, limits, and edge cases.
-cairn_system_test(file_api_test file_api_test.py LABELS ci)
+cairn_system_test(file_api_test file_api_test.py LABELS ci NEEDS wrong_clock)
 cairn_system_test(file_api_long_test file_api_test.py LABELS long ARGS times_follow_each_other_for_longer)
 cairn_system_test(directories_test directories_test.py LABELS ci)
 cairn_system_test(directories_long_test directories_test.py LABELS long ARGS those_of_a_hundred_thousand_entries_too)

@@ -11,7 +11,7 @@ import stat
 import subprocess
 import time
 
-from local_cluster import CAIRN, PATIENCE, device_for_everybody, main, run, wait_ended, wait_for
+from local_cluster import BIN, CAIRN, PATIENCE, device_for_everybody, main, run, wait_ended, wait_for
 from support.hosts import hide_other_mounts
 from support.system_calls import LIBC, checked, outcome, same_as_locally
 
@@ -237,6 +237,28 @@ def times_follow_each_other(cluster, seconds=4):
                 made = os.stat(f"{mount}/{last}").st_mtime_ns
                 assert made > last, f"made later, and {last - made} ns older"
                 last = made
+
+
+def times_go_back_after_a_wrong_clock(cluster):
+    def restart_master(*prefix):
+        cluster.kill("master")
+        cluster.inside["master"] = prefix
+        cluster.start("master")
+        cluster.status()
+
+    cluster.up()
+    restart_master("env", f"LD_PRELOAD={BIN}/../tests/libwrong_clock.so")
+    mnt = cluster.mount()
+    run(["sh", "-c", "echo old > file"], cwd=mnt)
+    assert os.stat(f"{mnt}/file").st_mtime > time.time()
+    cluster.umount(mnt)
+    restart_master()
+    mnt = cluster.mount()
+    for change in "touch file", ": > file", "echo new >> file":
+        before = os.stat(f"{mnt}/file")
+        run(["sh", "-c", change], cwd=mnt)
+        after = os.stat(f"{mnt}/file")
+        assert after.st_mtime < time.time() and after.st_ctime_ns != before.st_ctime_ns, change
 
 
 def times_follow_each_other_for_longer(cluster):
@@ -545,4 +567,4 @@ if __name__ == "__main__":
     hide_other_mounts()  # from `cairn sync`
     main([files_without_a_name, a_subdirectory_is_a_root, ordinary_users_mount_too, words_of_mount_hold,
           times_follow_each_other, access_times, room_is_what_can_be_written, a_disk_that_servers_share_counts_once, corners,
-          files_are_used_on_without_a_name], only_by_name=[times_follow_each_other_for_longer])
+          files_are_used_on_without_a_name, times_go_back_after_a_wrong_clock], only_by_name=[times_follow_each_other_for_longer])

@@ -80,6 +80,12 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   }
   // After a crash, writes come back with their own time. So a time that replaces theirs must be set again.
   const RequestId request = written && !changes.size && !done_before ? 0 : changes.request;
+  // The masters take the current time from ctime, which never goes back, not even after a wrong clock.
+  if (const FileTime now = client.master.now(); inode.attributes.ctime > now + MasterClock::kStandsStillMax.count()) {
+    if (changes.size && !changes.mtime) changes.mtime_now = true;
+    if (changes.mtime_now) changes.mtime = now;
+    if (changes.atime_now) changes.atime = now;
+  }
   const Attributes before = inode.attributes;
   Result<MutationReply> reply = co_await change_inode(client, op_of(id, changes), id, request, only_in);
   if (reply.failed_with(ErrorCode::kIo)) (void)client.handles.check_locks(changes.handle);  // this error reports them

@@ -99,6 +99,12 @@ Task<Result<void>> clear_set_id_of_guest(Client& client, Inode& inode) {
   if (client.view.kernel()) co_await client.view.kernel()->forget_attributes(inode.id());
   co_return Result<void>();
 }
+
+// A commit does not change a ctime that is in the future, so backups that compare it would miss the write.
+bool needs_touch(Client& client, Inode& inode) {
+  return !client.files.writer(inode).uncommitted() &&
+         inode.attributes.ctime > client.master.now() + MasterClock::kStandsStillMax.count();
+}
 }  // namespace
 
 // The handle's errors are left alone unless a program waits for the result of a write (`wanted`).
@@ -113,6 +119,10 @@ Task<Result<Attributes>> prepare_write(Client& client, HandleId id, StillWanted 
   Result<void> leased;
   if (!client.view.known(inode.id())) leased = co_await client.files.writer(inode).take_lease();
   if (leased && client.master.actor()) leased = co_await clear_set_id_of_guest(client, inode);
+  if (leased && needs_touch(client, inode)) {
+    const Result<AttributesView> touched = co_await set_attributes(client, inode.id(), {.mtime_now = true});
+    if (!touched) leased = touched.error();
+  }
   if (leased) co_return inode.attributes;
   if (!wanted || wanted()) client.handles.write_error_told(id, leased.error());
   co_return leased.error();
