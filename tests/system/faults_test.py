@@ -1,6 +1,7 @@
 """Faults of real processes: when any of them is killed or stopped, fsynced data survives, all data is correct, and
 no call hangs."""
 
+import contextlib
 import errno
 import json
 import os
@@ -396,10 +397,10 @@ def places(folder, needle):
     for where, _, files in os.walk(folder):
         for name in files:
             path = os.path.join(where, name)
-            with open(path, "rb") as f:
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as f:  # the server also renames files
                 at = f.read().find(needle)
-            if at >= 0:
-                found.append((path, at))
+                if at >= 0:
+                    found.append((path, at))
     return found
 
 
