@@ -13,6 +13,7 @@ from pathlib import Path
 
 from local_cluster import PATIENCE, run, wait_for
 from support import races
+from support.hosts import hide_other_mounts
 from support.machines import MASTERS, PORT, Machines, Network, address
 
 SERVER_MACHINES, MOUNT_MACHINES, DESK = (1, 2, 3, 4), (5, 6, 7), 8
@@ -32,7 +33,8 @@ def in_own_namespaces():
     """Restarts this program with its own network and mounts. Unmounting a disk also unmounts it for the servers."""
     if os.environ.get("CAIRN_TEST_NETWORK") != str(os.getpid()):
         os.environ["CAIRN_TEST_NETWORK"] = str(os.getpid())
-        os.execvp("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv])
+        os.execvp("unshare", ["unshare", "--net", sys.executable, *sys.argv])
+    hide_other_mounts()
     run(["mount", "--mkdir", "-t", "tmpfs", "cairn-test", "/run/netns"])
     run(["mount", "--make-rshared", "/"])
 
