@@ -97,10 +97,10 @@ WriterShared Client::writer_dependencies() {
                 view.writer_gave_up(inode);
               },
           .lost =
-              [this](InodeId inode) {
+              [this](InodeId inode, ErrorCode cause) {
                 // Not for removed files. A file that the previous process has opened may have no attributes yet.
                 Inode* file = inodes.find(inode);
-                if (file && (file->attributes.nlink > 0 || file->attributes.ctime == 0)) inodes.lose_data(*file);
+                if (file && (file->attributes.nlink > 0 || file->attributes.ctime == 0)) inodes.lose_data(*file, cause);
                 if (file && file->writer()) file->writer()->sqlite_log().lose(file->sqlite_kind);
               }};
 }

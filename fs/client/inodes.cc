@@ -151,13 +151,13 @@ std::vector<Inode*> Inodes::working() {
   return found;
 }
 
-void Inodes::lose_data(Inode& inode) {
+void Inodes::lose_data(Inode& inode, ErrorCode cause) {
   inode.data_lost = true;
-  set_fails_sync(inode, true);
+  set_fails_sync(inode, true, cause);
 }
 
-void Inodes::set_fails_sync(Inode& inode, bool fails) {
-  if (fails && on_loss_) on_loss_(inode);
+void Inodes::set_fails_sync(Inode& inode, bool fails, ErrorCode cause) {
+  if (fails && on_loss_) on_loss_(inode, cause);
   inode.fails_sync = fails;
   if (fails || inode.data_lost) {
     with_losses_.insert(inode.id());

@@ -79,9 +79,9 @@ class Inodes {
   std::vector<Inode*> working();
 
   // ---- losses. They outlive a file's handles, because programs sync or rename files that others have closed.
-  void on_loss(std::function<void(const Inode&)> callback) { on_loss_ = std::move(callback); }
-  void lose_data(Inode& inode);
-  void set_fails_sync(Inode& inode, bool fails);
+  void on_loss(std::function<void(const Inode&, ErrorCode cause)> callback) { on_loss_ = std::move(callback); }
+  void lose_data(Inode& inode, ErrorCode cause = ErrorCode::kIo);
+  void set_fails_sync(Inode& inode, bool fails, ErrorCode cause = ErrorCode::kIo);
   // Returns whether data was lost. The caller reports that, or the data is no longer needed.
   bool take_data_loss(Inode& inode);
   const std::set<InodeId>& with_losses() const { return with_losses_; }  // Inode::data_lost or Inode::fails_sync
@@ -104,7 +104,7 @@ class Inodes {
   boost::unordered_flat_map<InodeId, std::unique_ptr<Inode>, std::hash<InodeId>> all_;
   size_t blind_changes_ = 0;
   std::set<InodeId> with_losses_;
-  std::function<void(const Inode&)> on_loss_;
+  std::function<void(const Inode&, ErrorCode)> on_loss_;
   std::set<InodeId> working_;            // and possibly others, which working() removes
   std::vector<InodeId> perhaps_unused_;  // to be checked by clean(), including all new ones
   SyncedBefore synced_;                  // inodes whose records were deleted

@@ -4,21 +4,24 @@
 
 namespace cairn {
 
-void LostFiles::add(const Inode& file) {
+void LostFiles::add(const Inode& file, ErrorCode cause) {
   recent_until_ = clock_.now() + kKeptFor;
   const bool handle_reports = file.writer() && file.writer()->open();
   if (file.creator == 0 || file.fails_sync || handle_reports || file.attributes.nlink == 0) return;
   Losses& losses = by_thread_[file.creator];
   losses.files.insert(file.id());
   losses.until = recent_until_;
+  // Other causes could hide the loss: after ESTALE, the kernel repeats the call.
+  if (cause != ErrorCode::kNoSpace) losses.error = ErrorCode::kIo;
 }
 
 Result<void> LostFiles::check(uint32_t thread) {
   const auto found = by_thread_.find(thread);
   if (found == by_thread_.end()) return {};
-  for (std::set<InodeId>& files = found->second.files; !files.empty(); files.erase(files.begin())) {
+  Losses& losses = found->second;
+  for (std::set<InodeId>& files = losses.files; !files.empty(); files.erase(files.begin())) {
     const Inode* file = inodes_.find(*files.begin());
-    if (file && file->has_losses()) return Error(ErrorCode::kIo, "files that this program has created were lost");
+    if (file && file->has_losses()) return Error(losses.error, "files that this program has created were lost");
   }
   return {};
 }

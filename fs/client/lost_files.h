@@ -23,8 +23,9 @@ class LostFiles {
   LostFiles(const Clock& clock, const Inodes& inodes) : clock_(clock), inodes_(inodes) {}
 
   // The file has lost data or changes.
-  void add(const Inode& file);
-  // kIo if the thread has lost a file, unless an fsync of that file has reported that.
+  void add(const Inode& file, ErrorCode cause);
+  // Fails if the thread has lost a file, unless an fsync of that file has reported that. The error is kNoSpace if all
+  // these files were lost for lack of space, and otherwise kIo.
   Result<void> check(uint32_t thread);
   // The same, but the loss then counts as reported.
   Result<void> report(uint32_t thread);
@@ -40,6 +41,7 @@ class LostFiles {
     std::set<InodeId> files;
     std::set<InodeId> others;  // intact files of the thread that have no record
     TimePoint until;
+    ErrorCode error = ErrorCode::kNoSpace;
   };
 
   const Clock& clock_;

@@ -212,6 +212,29 @@ TEST_F(GivenUp, AFileThatLostAWriteCanBeRemovedWhileThereIsNoRoom) {
   EXPECT_EQ(code_of(removed), ErrorCode{});
 }
 
+Task<Result<void>> create_small_file(FS& fs, std::string name) {
+  const Result<Entry> made = co_await fs.create(kRootInode, name, 0644, {.pid = 7});
+  if (!made) co_return made.error();
+  const FS::HandleId handle = *fs.opened_by_create(made->attributes.inode, {.write = true});
+  Result<void> written = co_await fs.write(handle, 0, Buffer::copy_of("small"));
+  co_await fs.release(handle);
+  co_return written;
+}
+
+TEST_F(GivenUp, AClosedFileThatDoesNotFitFailsTheNextCreationForLackOfSpace) {
+  const auto create = [this](const char* name) {
+    return code_of(cluster_.run<Result<void>>(0, [name](FS& fs) { return create_small_file(fs, name); }));
+  };
+  ASSERT_EQ(create("fits"), ErrorCode{});  // the mount now has chunks for further files
+  cluster_.simulator().run_for(2s);
+  fill_two_disks();
+  ASSERT_EQ(create("lost"), ErrorCode{});
+  cluster_.simulator().run_for(30s);
+  const auto link = [](FS& fs) { return fs.make_symlink(kRootInode, "next", "target", {.pid = 7}); };
+  EXPECT_TRUE(cluster_.run<Result<Entry>>(0, link)->failed_with(ErrorCode::kNoSpace));
+  EXPECT_TRUE(*cluster_.run<Result<Entry>>(0, link));
+}
+
 // Found by simulation seed 3031 with copies.
 TEST_F(GivenUp, WhatWasLostIsNotCopiedBeforeItsWriterKnows) {
   auto copy = cluster_.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "copy"); });

@@ -220,8 +220,8 @@ def removed_small_files_give_their_room_back(cluster, disk_size="224m", reserve=
                 f.write(data)
     except OSError as e:
         assert e.errno == errno.ENOSPC, e
-    for i in range(1, files + 1):
-        os.unlink(f"{mnt}/{i}")
+    for name in os.listdir(mnt):
+        os.unlink(f"{mnt}/{name}")
     wait_for("the room to come back", lambda: min(free_of_all(cluster)) > room * 0.87)
     cluster.umount(mnt)
 

@@ -84,7 +84,7 @@ Task<Result<uint64_t>> write_at(Client& client, HandleId id, std::optional<uint6
 
 // For dirty pages that do not reach the file's writer. The kernel does not send them again.
 Error pages_lost(Client& client, InodeId inode, uint64_t offset, Error error) {
-  client.for_writers.lost(inode);
+  client.for_writers.lost(inode, error.code);
   log_warning("client.pages_not_written", "inode={} offset={} error={}", inode, offset, quoted(error.message()));
   return error;
 }

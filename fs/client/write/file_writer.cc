@@ -213,7 +213,7 @@ void FileWriter::pages_ended(uint64_t offset, const Result<void>& result) {
   shared_.leases.tell_news();
   if (result) return;
   // The kernel reports this only to a program that syncs, and only as EIO.
-  shared_.lost(inode_.id());
+  shared_.lost(inode_.id(), result.error().code);
   log_warning("client.pages_not_written", "inode={} offset={} error={}", inode_.id(), offset,
               quoted(result.error().message()));
 }

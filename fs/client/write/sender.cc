@@ -271,7 +271,7 @@ void Sender::failed(Error error) {
   chunks_.retire_broken();
   for (const auto& [begin, length] : lost)
     end_before_loss(begin, begin + length);
-  shared_.lost(inode_.id());
+  shared_.lost(inode_.id(), error.code);
   delayed(std::move(error));
   if (chunks_.empty() && unsent_.empty()) pending_.lost();
 }

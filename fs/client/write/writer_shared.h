@@ -35,7 +35,8 @@ struct WriterShared {
   std::function<void(const Attributes&, const Lease&, bool ours)> learned;
   // Called after a write error: written data may be lost, but still be in the kernel's pages.
   std::function<void(InodeId)> gave_up;
-  std::function<void(InodeId)> lost;  // called if the data is not kept for another attempt
+  // Called if the data is not kept for another attempt.
+  std::function<void(InodeId, ErrorCode cause)> lost;
   bool draining = false;  // slows down writes, for FileSystem::drain()
   TimePoint write_back_due{};  // for WriteBack
   WriteThreads threads{world};
