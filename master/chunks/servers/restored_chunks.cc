@@ -46,13 +46,19 @@ bool has_snapshot_until(const Machine& machine, int64_t wall_ns) {
   return machine.read(ReadMode::kMemoryOnly, find).value_or(true);
 }
 
-// Whether one of the servers was removed, and the background work has yet to take its replicas out of the records.
-bool names_removed_server(const Machine& machine, const std::vector<ServerId>& servers) {
-  return machine.counters().work > 0 && std::ranges::any_of(servers, [&machine](ServerId server) {
-           if (machine.server(server)) return false;
-           const Result<std::vector<ChunkEntry>> named = machine.chunks_on(server, {}, 1);
-           return named && !named->empty();
-         });
+// Whether the background work has yet to take the replicas of a removed server out of the records. Reads one key per
+// server. Blocks.
+Result<bool> names_removed_server(const Machine& machine) {
+  if (machine.counters().work == 0) return false;
+  return machine.read(ReadMode::kMayBlock, [](const RecordReader& records) -> Result<bool> {
+    const std::string all = keys::prefix(keys::Kind::kServerChunk);
+    for (std::vector<std::string> next = records.keys_from(all, all, 1); !next.empty();) {
+      const ServerId server(keys::first_id(next.front()));
+      if (!records.exists(keys::server(server))) return true;
+      next = records.keys_from(all, keys::server_chunk(server, ChunkId(UINT64_MAX)) + '\0', 1);
+    }
+    return false;
+  });
 }
 
 Error not_finished() {
@@ -87,12 +93,10 @@ std::vector<ServerId> RestoredChunks::not_reported() const {
 // their replicas first: if such a server returned later, a replica with newer data would count as equal to the others.
 Task<void> RestoredChunks::run() {
   TimePoint earliest = room_.now() + std::chrono::milliseconds(room_.options.restore_wait_ms);
-  const std::vector<ServerId> expected = not_reported();
   while (room_.restoring()) {
     bool is_ready = room_.now() >= earliest && not_reported().empty();
     if (is_ready) {
-      auto ask = [expected](Machine& machine) -> Result<bool> { return names_removed_server(machine, expected); };
-      const Result<bool> names_one = co_await room_.look(std::move(ask));
+      const Result<bool> names_one = co_await room_.look(&names_removed_server);
       is_ready = !names_one.value_or(true) && not_reported().empty();
     }
     if (is_ready) {
