@@ -11,7 +11,9 @@
 #include "master/consensus/restored_folder.h"
 #include "master/core/log_backup.h"
 #include "master/namespace/keys.h"
+#include "master/namespace/record_reader.h"
 #include "master/namespace/records.h"
+#include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
 namespace {
@@ -124,6 +126,15 @@ class Loader {
   size_t bytes_ = 0;
 };
 
+Result<std::vector<ImportedClaim>> find_claims(const RecordReader& records) {
+  std::vector<ImportedClaim> claims;
+  records.trees.each([&](InodeId directory, const TreeRecord& tree) {
+    const std::optional<std::string> path = tree.claim ? path_below(records, directory, kRootInode) : std::nullopt;
+    if (path) claims.push_back({.path = '/' + *path, .host = tree.claim->host, .mountpoint = tree.claim->mountpoint});
+  });
+  return claims;
+}
+
 // Applies the first commands to the new state.
 Result<void> begin_restore(KvStore& store, const ImportOptions& options, ImportResult& result) {
   Result<std::unique_ptr<Machine>> machine = Machine::open(store);
@@ -156,6 +167,9 @@ Result<void> begin_restore(KvStore& store, const ImportOptions& options, ImportR
   if (options.more) {
     if (Result<void> done = options.more(**machine, dumped, cluster, apply); !done) return done;
   }
+  Result<std::vector<ImportedClaim>> claims = (*machine)->read(ReadMode::kMayBlock, &find_claims);
+  if (!claims) return claims.error();
+  result.claims = std::move(*claims);
   const CounterRecord counters = (*machine)->counters();
   result.inodes = counters.inodes;
   result.chunks = counters.chunks;

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "common/base/ids.h"
 #include "common/base/result.h"
@@ -35,8 +36,15 @@ struct ImportOptions {
       more;
 };
 
+// The claim may have moved to another mount after the dump was made.
+struct ImportedClaim {
+  std::string path;  // in the cluster
+  std::string host, mountpoint;
+};
+
 struct ImportResult {
   DumpSummary dump;
+  std::vector<ImportedClaim> claims;
   uint64_t inodes = 0, chunks = 0;
   uint64_t index = 0, term = 0, log_time_ms = 0;  // where the new log begins
 };

@@ -137,6 +137,7 @@ Task<int> form(RealWorld& world, RecoverArguments arguments) {
   if (!formed) co_return fail(formed.error());
   std::printf("done: master %s at %s, with %llu files and directories\n", to_string(id).c_str(),
               short_address(address).c_str(), static_cast<unsigned long long>(formed->imported.inodes));
+  warn_of_claims(formed->imported);
   std::printf(
       "Start cairn-master, then check 'cairn status' and 'cairn metadata differences'.\n"
       "Add masters with 'cairn master add'.\n"

@@ -11,6 +11,7 @@
 #include <boost/json.hpp>
 
 #include "common/base/log.h"
+#include "common/base/printable.h"
 #include "common/base/quantity.h"
 #include "common/runtime/data_place.h"
 #include "common/runtime/folder_owner.h"
@@ -111,12 +112,14 @@ Task<int> restore(RealWorld& world, Arguments arguments, std::vector<Address> se
   if (!rescued) co_return fail(rescued.error());
   if (arguments.json) {
     print_json(*rescued);
+    warn_of_claims(rescued->imported);
     co_return 0;
   }
   const DumpHeader& header = rescued->imported.dump.header;
   fmt::print("{}: created a new master of cluster {} with {} files and directories, as of {}\n", arguments.folder,
              to_string(header.cluster), rescued->imported.inodes, utc_text(header.wall_ns));
   if (arguments.dump.empty()) print_newer_data(*rescued);
+  warn_of_claims(rescued->imported);
   std::puts(
       "Start cairn-master with this directory, without --init. Then check `cairn status` and `cairn metadata "
       "differences`.");
@@ -124,6 +127,17 @@ Task<int> restore(RealWorld& world, Arguments arguments, std::vector<Address> se
 }
 
 }  // namespace
+
+void warn_of_claims(const ImportResult& imported) {
+  if (imported.claims.empty()) return;
+  std::fflush(stdout);
+  fmt::print(stderr, "warning: these claims return to the mounts that had them in the restored metadata:\n");
+  for (const ImportedClaim& claim : imported.claims)
+    fmt::print(stderr, "  {}\n", printable(fmt::format("{}  {}:{}", claim.path, claim.host, claim.mountpoint)));
+  fmt::print(stderr,
+             "If a claim has moved since, stop the programs of the listed mount before you start the master. Then run\n"
+             "'cairn claim take --force' on the right mount.\n");
+}
 
 int fail(const Error& error, int status) {
   std::fprintf(stderr, "cairn-master: %s\n", error.message().c_str());

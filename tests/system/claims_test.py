@@ -8,6 +8,7 @@ import sqlite3
 import subprocess
 
 from local_cluster import CAIRN, PATIENCE, main, wait_for
+from support.dumps import metadata
 from support.restarts import Mount
 from support.tree_tools import assert_consistent, cairn, cairn_json, fails, make_varied_tree, read, refused, start, trash_paths, write
 
@@ -84,6 +85,14 @@ def claims_are_listed(cluster):
         os.makedirs(f"{long}/{i}")
         cairn("claim", "take", f"{long}/{i}")
     assert [claim["path"] for claim in cairn_json("claim", "list", a)["claims"]][4:] == [f"{long}/{i}" for i in range(10)]
+    an_import_lists_the_claims(cluster, f"/top/deep/gone/  two:{b}")
+
+
+def an_import_lists_the_claims(cluster, line):
+    """They may have moved since the dump, and their former holders could write as soon as the master starts."""
+    cairn("metadata", "dump", f"{cluster.folder}/dump", "--master", cluster.masters())
+    imported = metadata("import", f"{cluster.folder}/dump", "--directory", f"{cluster.folder}/new", "--address", cluster.masters()).stdout
+    assert line in imported and "claim take --force" in imported, imported
 
 
 def a_tree_is_synced_without_its_neighbor(cluster):
