@@ -25,6 +25,8 @@ from support.linearizability import first_wrong, without_unseen, wrong_log
 
 SEED = None
 SECONDS = None
+# For mounts that lose their sessions. By default, they may also lose their last changes of names and attributes.
+DURABLE = "names=sync"
 
 
 class Shared:
@@ -226,7 +228,7 @@ def mounts_are_stopped(cluster, how_long=(0.5, 3, 12)):
             pace.work(30)
         return blind
 
-    random_work(cluster, ["", ""], 30, faults, fsyncs=True, allowed=(errno.EIO,))
+    random_work(cluster, [DURABLE] * 2, 30, faults, fsyncs=True, allowed=(errno.EIO,))
 
 
 def a_mount_is_stopped_for_a_minute(cluster):
@@ -235,6 +237,7 @@ def a_mount_is_stopped_for_a_minute(cluster):
 
 def mounts_are_killed(cluster):
     cluster.up()
+    options = f"norestart,{DURABLE}"
 
     def faults(mounts, pace):
         for number in pace.rounds(4):
@@ -244,11 +247,11 @@ def mounts_are_killed(cluster):
             wait_ended("the mount", pid)
             subprocess.run(["umount", "-l", mnt], stderr=subprocess.DEVNULL, check=False)
             cluster.mounts.remove(mnt)
-            mount_for_work(cluster, os.path.basename(mnt), "norestart")
+            mount_for_work(cluster, os.path.basename(mnt), options)
             pace.work(40, seconds_if_long=2)
 
     # No mappings: accessing one on a dead mount causes SIGBUS.
-    random_work(cluster, ["norestart"] * 2, 30, faults, fsyncs=True, maps=False,
+    random_work(cluster, [options] * 2, 30, faults, fsyncs=True, maps=False,
                 allowed=(errno.EIO, errno.ENOTCONN, errno.ECONNABORTED, errno.ENODEV))
 
 
