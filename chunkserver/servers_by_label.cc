@@ -8,6 +8,7 @@
 #include "chunkserver/store/identity.h"
 #include "chunkserver/store/index_age.h"
 #include "common/base/log.h"
+#include "common/base/units.h"
 #include "common/proto/disk_state.h"
 #include "common/runtime/backoff.h"
 
@@ -19,6 +20,8 @@ constexpr Duration kLookPeriod = std::chrono::seconds(1);
 constexpr Backoff kStartPauses(5s, 60s);
 constexpr Duration kReturnPeriod = std::chrono::seconds(10);
 constexpr Duration kReturnsAgain = std::chrono::hours(24);  // per directory: each return moves chunks
+// With less free space, a directory may be writable and yet fail to open: LevelDB must turn its logs into tables.
+constexpr uint64_t kSpaceToOpenBytes = 64 * kMiB;
 // The storage below all servers may be slow, and a slow cluster is better than none.
 constexpr Duration kWithoutDisksMax = std::chrono::minutes(5);
 
@@ -56,6 +59,17 @@ Result<void> probe_data_folder(Disk& disk, const std::string& folder) {
   Result<void> written = write_probe(disk, folder);
   if (written && !(*identity)->index.empty()) written = write_probe(disk, (*identity)->index);
   return written.failed_with(ErrorCode::kNoSpace) ? Result<void>() : written;
+}
+
+// Fails if the disk of the directory, or of its index, is nearly full.
+Result<void> check_space_to_open(Disk& disk, const std::string& folder) {
+  const Result<std::optional<StoreIdentity>> identity = read_identity(disk, folder);
+  if (!identity || !*identity) return ErrorCode::kNotFound;
+  for (const std::string& path : {folder, index_home(folder, **identity)}) {
+    const Result<DiskSpace> space = disk.space(path);
+    if (!space || space->free_bytes < kSpaceToOpenBytes) return ErrorCode::kNoSpace;
+  }
+  return {};
 }
 
 // Whether a file that the store needs has the wrong owner or mode, as after a copy by root.
@@ -266,6 +280,18 @@ Task<Result<std::string>> ServersByLabel::find_usable(Part& part, BlockingPool& 
   co_return back;
 }
 
+// A return to a nearly full disk often fails, so the directory gets another one when its disk has space again.
+Task<void> ServersByLabel::end_pauses_of_full_disks(Part& part, BlockingPool& pool) {
+  for (const std::string& folder : part.settings.folders) {
+    if (!part.returned_full.contains(folder)) continue;
+    const Result<void> has_space =
+        co_await pool.run([&disk = world_.disk(), folder] { return check_space_to_open(disk, folder); });
+    if (!has_space) continue;
+    part.returned_full.erase(folder);
+    part.not_before.erase(folder);
+  }
+}
+
 Task<void> ServersByLabel::take_disks_back(Part& part) {
   auto pool = world_.make_pool("returned-disks", 1);
   for (;;) {
@@ -273,8 +299,11 @@ Task<void> ServersByLabel::take_disks_back(Part& part) {
     if (!slept) co_return;
     const TimePoint began = world_.clock().now();
     co_await probe(part, *pool, /*all=*/false);
+    co_await end_pauses_of_full_disks(part, *pool);
     const Result<std::string> back = co_await find_usable(part, *pool);
     if (!back) continue;
+    const Result<void> has_space =
+        co_await pool->run([&disk = world_.disk(), folder = *back] { return check_space_to_open(disk, folder); });
     // A restart would wait for a disk that hangs, and keep the healthy ones out of use meanwhile.
     co_await probe(part, *pool, /*all=*/true);
     const TimePoint now = world_.clock().now();
@@ -282,6 +311,7 @@ Task<void> ServersByLabel::take_disks_back(Part& part) {
     if (!part.server || part.starting || has_hanging_calls(part.server->store())) continue;
     if (!part.probation.contains(*back)) {
       part.not_before[*back] = now + kReturnsAgain;
+      if (has_space.failed_with(ErrorCode::kNoSpace)) part.returned_full.insert(*back);
     } else if (!part.probation.has_passed(*back)) {
       continue;
     }

@@ -16,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -53,12 +54,14 @@ class ServersByLabel {
     Error why_not{ErrorCode::kOverload, "it is starting"};
     DiskProbation probation = {};
     std::map<std::string, TimePoint> not_before = {};  // for failed directories that have returned before
+    std::set<std::string> returned_full = {};          // those whose disks were nearly full then
   };
   Task<Result<void>> start(Part& part);
   Task<void> watch_disks();
   // Restarts the server when a directory that it runs without becomes usable again.
   Task<void> take_disks_back(Part& part);
-  // Returns such a directory. kNotFound.
+  Task<void> end_pauses_of_full_disks(Part& part, BlockingPool& pool);
+  // Returns a directory that is usable again. kNotFound.
   Task<Result<std::string>> find_usable(Part& part, BlockingPool& pool);
   // Probes the directories that are on probation, or all. Waits for as long as one hangs.
   Task<void> probe(Part& part, BlockingPool& pool, bool all);

@@ -167,6 +167,25 @@ def a_directory_is_used_when_its_files_have_the_right_owner_again(cluster):
     wait_for("the directory to be used", lambda: disks(cluster)[second]["state"] == "ok")
 
 
+def a_directory_that_was_too_full_to_open_is_used_when_it_has_space(cluster):
+    cluster.configure({})
+    _, second = add_directory(cluster)
+    run(["mount", "-t", "tmpfs", "-o", "size=100m", "cairn-test", second])
+    cluster.disks.append(second)
+    cluster.up()
+    cluster.kill("chunkserver-1")
+    Path(second, "PROBE").write_text("an earlier probe")
+    filler = Path(second, "filler")
+    run(["dd", "if=/dev/zero", f"of={filler}", "bs=1M", "count=100"], check=False)
+    cluster.start("chunkserver-1")
+    log = Path(cluster.dir, "log", "chunkserver-1.log")
+    wait_for("the first attempt to open the directory", lambda: "store_set.unusable" in log.read_text())
+    os.truncate(filler, filler.stat().st_size - os.statvfs(second).f_bsize)  # enough for a probe, but not for LevelDB
+    wait_for("a second attempt to open the directory", lambda: log.read_text().count("store_set.unusable") >= 2)
+    filler.unlink()
+    wait_for("the directory to be used", lambda: disks(cluster)[second]["state"] == "ok")
+
+
 def a_disk_without_inodes_is_full_and_stays_in_use(cluster):
     cluster.configure({})
     folder, image = os.path.join(cluster.dir, "chunks-1"), os.path.join(cluster.folder, "image")
@@ -235,6 +254,7 @@ if __name__ == "__main__":
           a_disk_with_a_damaged_chunk_is_drained,
           synced_data_outlives_a_rotation_of_the_log_files,
           a_directory_is_used_when_its_files_have_the_right_owner_again,
+          a_directory_that_was_too_full_to_open_is_used_when_it_has_space,
           a_disk_without_inodes_is_full_and_stays_in_use,
           fsck_names_the_files_that_share_a_damaged_chunk,
           a_failed_copy_is_repeated_on_another_disk])
