@@ -122,6 +122,7 @@ class MirrorRun {
   }
 
   void switch_over() {
+    sites_.allow_errors(true);  // a round that begins during the demotion is refused and repeated. Found by seed 1050
     administrator_.demote(source());
     const TreePicture last = source().read_tree();
     administrator_.promote(mirror(), false);
