@@ -65,6 +65,25 @@ TEST_F(Repair, AFileWhoseOnlyServerIsGoneBeforeItHasAnythingGoesToAnother) {
   EXPECT_LT(cluster.simulator().now() - begun, 20s);
 }
 
+// The writer pauses between its attempts, so it must not try all the chunks that were granted on the lost server.
+TEST_F(Repair, WaitingFileGoesToTheFirstServerThatReturns) {
+  SimCluster cluster(36, {.chunkservers = 2});
+  ASSERT_TRUE(cluster.start());
+  auto set = cluster.run<Result<void>>(0, [&](FS&) { return set_goal_of_root(cluster.mount_node(0), 1); });
+  ASSERT_TRUE(set && *set);
+  cluster.server(1).crash(Crash::kProcess);
+  cluster.simulator().run_for(10s);
+  for (int i = 0; i < 100; ++i)
+    write(cluster, "before" + std::to_string(i));
+  cluster.server(0).crash(Crash::kProcess);
+  const auto write_waiting = [](FS& fs) { return write_small_file(fs, "waiting"); };
+  ASSERT_FALSE(cluster.run<Result<void>>(0, write_waiting, 5s));
+  cluster.start_server(1);
+  const auto sync = [](FS& fs) { return fs.sync_all(kNever); };
+  const auto synced = cluster.run<Result<void>>(0, sync, 10s);
+  EXPECT_TRUE(synced && *synced);
+}
+
 // The server was down while the file was written, so its old copy should be deleted. A new copy replaces it
 // immediately. With the first two servers lost one after the other, no other server is left.
 TEST_F(Repair, AServerThatHasAnOldCopyGetsTheNewOneBeforeTheOldOneIsDeleted) {

@@ -457,7 +457,7 @@ Task<bool> ChunkWriter::take_another() {
     (void)co_await tasks_.sleep_for(kAnotherPauses.after(anothers_ - kAnothersWithoutPause));
   if (!another_ || writes_.synced() > 0 || broken_ || tasks_.stop_requested()) co_return false;
   const ChunkId unusable = grant_.chunk;
-  Result<ChunkGrant> grant = co_await another_(unusable, world_.clock().now() + kAnotherWithin);
+  Result<ChunkGrant> grant = co_await another_(unusable, granted_at_, world_.clock().now() + kAnotherWithin);
   if (!grant || broken_ || tasks_.stop_requested()) co_return false;
   log_info("client.chunk_replaced", "chunk={} by={}", unusable, grant->chunk);
   begin_chain(std::move(*grant));

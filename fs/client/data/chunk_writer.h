@@ -40,7 +40,7 @@ class ChunkWriter {
     uint64_t index = 0;
   };
   // Replaces a new chunk that has too few servers left. Only used while none of its writes is durable.
-  using Another = std::function<Task<Result<ChunkGrant>>(ChunkId unusable, TimePoint deadline)>;
+  using Another = std::function<Task<Result<ChunkGrant>>(ChunkId unusable, TimePoint taken_at, TimePoint deadline)>;
   // `sequence`, `length`, `limit`: from OpenChunkReply. Unless `limit` is UINT32_MAX, the chunk is truncated there
   // before any write. `another`: for new chunks only.
   ChunkWriter(World& world, ChunkMaster& master, ServerPool& servers, Owner owner, ChunkGrant grant, uint64_t sequence,

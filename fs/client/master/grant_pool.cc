@@ -16,6 +16,8 @@ constexpr Duration kRefillAgain = std::chrono::milliseconds(500);
 // Older grants are not used: their capabilities may have expired, and their servers may be full or down.
 // Draining relies on this limit (kGrantsUsedFor).
 constexpr Duration kGrantAgeMax = std::chrono::minutes(5);
+// After a failure, younger grants are still tried. Otherwise each failure would cost the master a whole batch.
+constexpr Duration kGrantAgeAfterFailure = std::chrono::seconds(1);
 }  // namespace
 
 GrantPool::GrantPool(World& world, MasterLink& master, const ServerPool& servers)
@@ -35,8 +37,12 @@ void GrantPool::return_inherited() {
   give_back(chunks);
 }
 
+GrantPool::Kind& GrantPool::kind_of(Goal goal, uint8_t min_copies) {
+  return kinds_.try_emplace({goal.byte(), min_copies}, world_.executor()).first->second;
+}
+
 Task<Result<ChunkGrant>> GrantPool::take(Goal goal, uint8_t min_copies, TimePoint deadline) {
-  Kind& kind = kinds_.try_emplace({goal.byte(), min_copies}, world_.executor()).first->second;
+  Kind& kind = kind_of(goal, min_copies);
   uint64_t rounds = kind.rounds;
   TimePoint until = std::min(world_.clock().now() + kServersWait, deadline);
   Error too_late(ErrorCode::kTimeout, "the masters did not assign a chunk in time");
@@ -72,14 +78,19 @@ Task<Result<ChunkGrant>> GrantPool::take(Goal goal, uint8_t min_copies, TimePoin
   co_return std::move(*grant);
 }
 
-Task<Result<ChunkGrant>> GrantPool::exchange(ChunkId unusable, Goal goal, uint8_t min_copies, TimePoint deadline) {
+// The age does not count from now. Otherwise a slow master's answer could be too old at every attempt.
+Task<Result<ChunkGrant>> GrantPool::exchange(ChunkId unusable, TimePoint taken_at, Goal goal, uint8_t min_copies,
+                                             TimePoint deadline) {
+  std::deque<Ready>& ready = kind_of(goal, min_copies).ready;
+  for (; !ready.empty() && ready.front().request->asked_at + kGrantAgeAfterFailure < taken_at; ready.pop_front())
+    give_back({ready.front().grant.chunk});
   Result<ChunkGrant> grant = co_await take(goal, min_copies, deadline);
   if (grant) give_back({unusable});
   co_return grant;
 }
 
 Task<void> GrantPool::refill(Goal goal, uint8_t min_copies) {
-  Kind& kind = kinds_.at({goal.byte(), min_copies});
+  Kind& kind = kind_of(goal, min_copies);
   GrantChunksOp op{.goal = goal, .min_copies = min_copies, .avoid = servers_.silent_servers()};
   // Only the number of placements matters: the leader chooses the servers.
   op.placements.resize(kind.batch + std::exchange(kind.unserved, 0));

@@ -26,8 +26,10 @@ class GrantPool {
   GrantPool(World& world, MasterLink& master, const ServerPool& servers);
   // At the deadline, fails with kNoSpace if the chunkservers are full, or with kTimeout if no master has responded.
   Task<Result<ChunkGrant>> take(Goal goal, uint8_t min_copies, TimePoint deadline);
-  // Takes another chunk, and returns `unusable`, which cannot be written.
-  Task<Result<ChunkGrant>> exchange(ChunkId unusable, Goal goal, uint8_t min_copies, TimePoint deadline);
+  // Takes another chunk, and returns `unusable`, whose servers are down. Also returns the grants that were already some
+  // time in the pool at `taken_at`: they may be on the same servers, which the master avoids by now.
+  Task<Result<ChunkGrant>> exchange(ChunkId unusable, TimePoint taken_at, Goal goal, uint8_t min_copies,
+                                    TimePoint deadline);
   // Returns chunks that are not needed, even if they contain data. Runs in the background.
   void give_back(const std::vector<ChunkId>& chunks);
   // A commit has made the chunk part of a file.
@@ -59,6 +61,7 @@ class GrantPool {
     uint32_t unserved = 0;            // waiters for which the last answer had no chunk
     uint64_t rounds = 0;              // number of answers so far
   };
+  Kind& kind_of(Goal goal, uint8_t min_copies);
   Task<void> refill(Goal goal, uint8_t min_copies);
   // Removes the next usable grant from the pool, and returns unusable ones before it to the master.
   std::optional<ChunkGrant> next(Kind& kind);

@@ -79,7 +79,9 @@ Task<Result<WrittenChunk>> ChunkOpener::make_new(uint64_t index, TimePoint deadl
   Result<ChunkGrant> grant = co_await shared_.grants.take(file.goal, file.min_copies, deadline);
   if (!grant) co_return grant.error();
   auto another = [&grants = shared_.grants, goal = file.goal, min_copies = file.min_copies](
-                     ChunkId unusable, TimePoint until) { return grants.exchange(unusable, goal, min_copies, until); };
+                     ChunkId unusable, TimePoint taken_at, TimePoint until) {
+    return grants.exchange(unusable, taken_at, goal, min_copies, until);
+  };
   WrittenChunk made;
   made.writer = std::make_shared<ChunkWriter>(shared_.world, shared_.master, shared_.servers,
                                               ChunkWriter::Owner{.inode = inode_.id(), .index = index},

@@ -78,7 +78,8 @@ struct GrantedClient {
     EXPECT_TRUE(servers.silent("c:9410"));
     Result<ChunkGrant> grant = co_await pool.take(1, 1, world.clock().now() + 10s);
     EXPECT_TRUE(grant);
-    Result<ChunkGrant> another = co_await pool.exchange(grant->chunk, 1, 1, world.clock().now() + 10s);
+    const TimePoint now = world.clock().now();
+    Result<ChunkGrant> another = co_await pool.exchange(grant->chunk, now, 1, 1, now + 10s);
     EXPECT_TRUE(another);
     EXPECT_NE(another->chunk, grant->chunk);
     done = true;
