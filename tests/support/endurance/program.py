@@ -60,6 +60,7 @@ class Program:
                 self.steps.value += 1
             self.check(f"{self.site.fresh_mount.path}/{self.name}")
         finally:
+            signal.signal(signal.SIGTERM, signal.SIG_IGN)  # follows Ctrl-C, and would leave a database running
             self.clean()
 
     def finish(self):
