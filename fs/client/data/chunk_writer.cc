@@ -24,12 +24,12 @@ constexpr uint32_t kAnothersWithoutPause = 100;  // all chunks that GrantPool ha
 }  // namespace
 
 ChunkWriter::ChunkWriter(World& world, ChunkMaster& master, ServerPool& servers, Owner owner, ChunkGrant grant,
-                         uint64_t sequence, uint64_t length, uint32_t limit, Another another)
+                         uint64_t sequence, uint64_t length, uint32_t limit, Spares spares)
     : world_(world),
       master_(master),
       servers_(servers),
       owner_(owner),
-      another_(std::move(another)),
+      spares_(std::move(spares)),
       grant_(std::move(grant)),
       writes_(sequence),
       length_(static_cast<uint32_t>(length)),
@@ -455,11 +455,16 @@ void ChunkWriter::begin_chain(ChunkGrant grant) {
 Task<bool> ChunkWriter::take_another() {
   if (anothers_ >= kAnothersWithoutPause && writes_.synced() == 0)
     (void)co_await tasks_.sleep_for(kAnotherPauses.after(anothers_ - kAnothersWithoutPause));
-  if (!another_ || writes_.synced() > 0 || broken_ || tasks_.stop_requested()) co_return false;
-  const ChunkId unusable = grant_.chunk;
-  Result<ChunkGrant> grant = co_await another_(unusable, granted_at_, world_.clock().now() + kAnotherWithin);
-  if (!grant || broken_ || tasks_.stop_requested()) co_return false;
-  log_info("client.chunk_replaced", "chunk={} by={}", unusable, grant->chunk);
+  const auto may_replace = [this] { return writes_.synced() == 0 && !broken_ && !tasks_.stop_requested(); };
+  if (!spares_.take || !may_replace()) co_return false;
+  Result<ChunkGrant> grant = co_await spares_.take(granted_at_, world_.clock().now() + kAnotherWithin);
+  if (!grant) co_return false;
+  if (!may_replace()) {  // a late answer may have made data durable, which this writer no longer has
+    spares_.give_back(grant->chunk);
+    co_return false;
+  }
+  spares_.give_back(grant_.chunk);
+  log_info("client.chunk_replaced", "chunk={} by={}", grant_.chunk, grant->chunk);
   begin_chain(std::move(*grant));
   ++anothers_;
   co_return true;

@@ -39,12 +39,15 @@ class ChunkWriter {
     InodeId inode;
     uint64_t index = 0;
   };
-  // Replaces a new chunk that has too few servers left. Only used while none of its writes is durable.
-  using Another = std::function<Task<Result<ChunkGrant>>(ChunkId unusable, TimePoint taken_at, TimePoint deadline)>;
+  // The source of replacements for a new chunk that has too few servers left. See GrantPool.
+  struct Spares {
+    std::function<Task<Result<ChunkGrant>>(TimePoint failed_taken_at, TimePoint deadline)> take;
+    std::function<void(ChunkId)> give_back;
+  };
   // `sequence`, `length`, `limit`: from OpenChunkReply. Unless `limit` is UINT32_MAX, the chunk is truncated there
-  // before any write. `another`: for new chunks only.
+  // before any write. `spares`: for new chunks only.
   ChunkWriter(World& world, ChunkMaster& master, ServerPool& servers, Owner owner, ChunkGrant grant, uint64_t sequence,
-              uint64_t length, uint32_t limit, Another another = nullptr);
+              uint64_t length, uint32_t limit, Spares spares = {});
 
   // Reports changes to `news` from now on; null: to no one.
   void report_to(ChunkNews* news);
@@ -163,7 +166,7 @@ class ChunkWriter {
   ChunkMaster& master_;
   ServerPool& servers_;
   Owner owner_;
-  Another another_;
+  Spares spares_;
   uint32_t anothers_ = 0;  // replacements so far
   ChunkNews* news_ = nullptr;
   ChunkGrant grant_;

@@ -79,13 +79,14 @@ Task<Result<ChunkGrant>> GrantPool::take(Goal goal, uint8_t min_copies, TimePoin
 }
 
 // The age does not count from now. Otherwise a slow master's answer could be too old at every attempt.
-Task<Result<ChunkGrant>> GrantPool::exchange(ChunkId unusable, TimePoint taken_at, Goal goal, uint8_t min_copies,
-                                             TimePoint deadline) {
+Task<Result<ChunkGrant>> GrantPool::take_after_failure(TimePoint failed_taken_at, Goal goal, uint8_t min_copies,
+                                                       TimePoint deadline) {
   std::deque<Ready>& ready = kind_of(goal, min_copies).ready;
-  for (; !ready.empty() && ready.front().request->asked_at + kGrantAgeAfterFailure < taken_at; ready.pop_front())
+  while (!ready.empty() && ready.front().request->asked_at + kGrantAgeAfterFailure < failed_taken_at) {
     give_back({ready.front().grant.chunk});
+    ready.pop_front();
+  }
   Result<ChunkGrant> grant = co_await take(goal, min_copies, deadline);
-  if (grant) give_back({unusable});
   co_return grant;
 }
 

@@ -26,10 +26,10 @@ class GrantPool {
   GrantPool(World& world, MasterLink& master, const ServerPool& servers);
   // At the deadline, fails with kNoSpace if the chunkservers are full, or with kTimeout if no master has responded.
   Task<Result<ChunkGrant>> take(Goal goal, uint8_t min_copies, TimePoint deadline);
-  // Takes another chunk, and returns `unusable`, whose servers are down. Also returns the grants that were already some
-  // time in the pool at `taken_at`: they may be on the same servers, which the master avoids by now.
-  Task<Result<ChunkGrant>> exchange(ChunkId unusable, TimePoint taken_at, Goal goal, uint8_t min_copies,
-                                    TimePoint deadline);
+  // Takes a replacement for a chunk whose servers are down. First returns the grants that were no longer new when that
+  // chunk was taken: they may be on the same servers, and the master may know better by now.
+  Task<Result<ChunkGrant>> take_after_failure(TimePoint failed_taken_at, Goal goal, uint8_t min_copies,
+                                              TimePoint deadline);
   // Returns chunks that are not needed, even if they contain data. Runs in the background.
   void give_back(const std::vector<ChunkId>& chunks);
   // A commit has made the chunk part of a file.

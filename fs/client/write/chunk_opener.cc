@@ -78,14 +78,16 @@ Task<Result<WrittenChunk>> ChunkOpener::make_new(uint64_t index, TimePoint deadl
   const Attributes& file = inode_.attributes;
   Result<ChunkGrant> grant = co_await shared_.grants.take(file.goal, file.min_copies, deadline);
   if (!grant) co_return grant.error();
-  auto another = [&grants = shared_.grants, goal = file.goal, min_copies = file.min_copies](
-                     ChunkId unusable, TimePoint taken_at, TimePoint until) {
-    return grants.exchange(unusable, taken_at, goal, min_copies, until);
+  GrantPool& grants = shared_.grants;
+  ChunkWriter::Spares spares;
+  spares.take = [&grants, goal = file.goal, min_copies = file.min_copies](TimePoint failed_taken_at, TimePoint until) {
+    return grants.take_after_failure(failed_taken_at, goal, min_copies, until);
   };
+  spares.give_back = [&grants](ChunkId chunk) { grants.give_back({chunk}); };
   WrittenChunk made;
   made.writer = std::make_shared<ChunkWriter>(shared_.world, shared_.master, shared_.servers,
                                               ChunkWriter::Owner{.inode = inode_.id(), .index = index},
-                                              std::move(*grant), 0, 0, UINT32_MAX, std::move(another));
+                                              std::move(*grant), 0, 0, UINT32_MAX, std::move(spares));
   co_return made;
 }
 

@@ -21,6 +21,7 @@ constexpr ChunkId kChunk{7};
 struct Replica {
   ServerId server;
   bool row_hangs = false;  // the next replica in the chain does not answer
+  bool stalls = false;     // it stores all writes, but answers only the synced ones, and late
   bool full = false;
   std::string bytes;
   uint64_t sequence = 0;
@@ -47,6 +48,11 @@ struct Replica {
 };
 using Replicas = std::map<std::string, Replica>;  // by address
 
+Task<void> pass_time(World* world, Duration time) {
+  Condition never(world->executor());
+  (void)co_await never.wait_until(world->clock(), world->clock().now() + time);
+}
+
 // A chunkserver that also stores the data on the other replicas of the chain.
 struct FakeReplica {
   FakeReplica(World& world, Replicas& all_in, const std::string& address)
@@ -60,10 +66,9 @@ struct FakeReplica {
     std::vector<ChunkWriteManyRequest::Range> ranges{{request.offset, request.length}};
     ++own.single;
     reply.acks.push_back(own.take(request, ranges, raw.payload.view()));
-    if (own.row_hangs && !request.chain.empty()) {
-      Condition never(world.executor());
-      (void)co_await never.wait_until(world.clock(), world.clock().now() + 8s);
-    }
+    if (own.stalls && !request.sync) co_return Error(ErrorCode::kTimeout);
+    if (own.stalls) co_await pass_time(&world, 100ms);
+    if (own.row_hangs && !request.chain.empty()) co_await pass_time(&world, 8s);
     for (const ReplicaAddress& next : request.chain)
       reply.acks.push_back(all.at(next.address).take(request, ranges, raw.payload.view()));
     co_return reply;
@@ -82,24 +87,25 @@ struct FakeReplica {
   RpcServer rpc;
 };
 
-class UnreachableMaster final : public ChunkMaster {
+class RefusingMaster final : public ChunkMaster {
  public:
   Task<Result<OpenChunkReply>> replica_failed(ReplicaFailedRequest request) override {
     last_failure = std::move(request);
-    co_return Error(ErrorCode::kUnavailable);
+    co_return Error(refusal);
   }
   Task<Result<ChunkGrant>> renew_grant(RenewGrantRequest) override { co_return Error(ErrorCode::kUnavailable); }
   Task<Result<EmptyReply>> report_bad_replica(ReportBadReplicaRequest, TimePoint) override {
     co_return Error(ErrorCode::kUnavailable);
   }
 
+  ErrorCode refusal = ErrorCode::kUnavailable;
   ReplicaFailedRequest last_failure;
 };
 
 struct WritingClient {
-  WritingClient(World& world, ChunkGrant grant)
-      : servers(world, {}), writer(world, master, servers, {}, std::move(grant), 0, 0, UINT32_MAX) {}
-  UnreachableMaster master;
+  WritingClient(World& world, ChunkGrant grant, ChunkWriter::Spares spares)
+      : servers(world, {}), writer(world, master, servers, {}, std::move(grant), 0, 0, UINT32_MAX, std::move(spares)) {}
+  RefusingMaster master;
   ServerPool servers;
   ChunkWriter writer;
 };
@@ -123,7 +129,7 @@ class ChunkWriterTest : public testing::Test {
     }
     nodes_.insert(nodes_.begin(), &sim_.add_node("client"));
     nodes_.front()->start([this, grant](World& world) {
-      auto client = std::make_shared<WritingClient>(world, grant);
+      auto client = std::make_shared<WritingClient>(world, grant, spares_);
       writer_ = &client->writer;
       master_ = &client->master;
       return client;
@@ -158,8 +164,9 @@ class ChunkWriterTest : public testing::Test {
   Simulator sim_{1};
   Replicas replicas_;
   std::vector<SimNode*> nodes_;  // begins with the client
+  ChunkWriter::Spares spares_;
   ChunkWriter* writer_ = nullptr;
-  UnreachableMaster* master_ = nullptr;
+  RefusingMaster* master_ = nullptr;
 };
 
 TEST_F(ChunkWriterTest, SeveralRangesAreOneMessageToEachReplica) {
@@ -213,6 +220,42 @@ TEST_F(ChunkWriterTest, ARefusedCommitWaitsForARunningRepair) {
   client.spawn(ask_for_new_chain(writer_, client.clock().now() + 2s, &returned));
   EXPECT_FALSE(sim_.run_until([&] { return returned; }, 1s));
   EXPECT_TRUE(sim_.run_until([&] { return returned; }, 2s));
+}
+
+constexpr ChunkId kSpareChunk{8};
+
+Task<Result<ChunkGrant>> take_spare_slowly(World* world) {
+  co_await pass_time(world, 500ms);
+  ChunkGrant grant;
+  grant.chunk = kSpareChunk;
+  grant.version = 1;
+  grant.replicas.push_back({ServerId(1), "tcp:c0:9410"});
+  co_return grant;
+}
+
+Task<void> write_then_write_synced(ChunkWriter* writer) {
+  for (const Delivery delivery : {Delivery::kAccepted, Delivery::kSynced}) {
+    std::vector<WriteRange> ranges;
+    ranges.push_back({.offset = writer->length(), .size = 2, .data = {Buffer::copy_of("aa")}, .memory = {}});
+    writer->write(std::move(ranges), delivery);
+  }
+  co_return;
+}
+
+// The writer frees durable data, so the replacement would stay empty.
+TEST_F(ChunkWriterTest, ChunkThatBecomesDurableDuringItsReplacementStays) {
+  std::vector<ChunkId> returned;
+  spares_.take = [this](TimePoint, TimePoint) { return take_spare_slowly(nodes_.front()); };
+  spares_.give_back = [&returned](ChunkId chunk) { returned.push_back(chunk); };
+  start();
+  master_->refusal = ErrorCode::kTooFewReplicas;
+  for (auto& [address, replica] : replicas_)
+    replica.stalls = true;
+  nodes_.front()->spawn(write_then_write_synced(writer_));
+  sim_.run_for(2s);
+  EXPECT_TRUE(writer_->durable());
+  EXPECT_EQ(writer_->chunk(), kChunk);
+  EXPECT_EQ(returned, std::vector{kSpareChunk});
 }
 
 }  // namespace

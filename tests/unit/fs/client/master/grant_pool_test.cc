@@ -79,7 +79,7 @@ struct GrantedClient {
     Result<ChunkGrant> grant = co_await pool.take(1, 1, world.clock().now() + 10s);
     EXPECT_TRUE(grant);
     const TimePoint now = world.clock().now();
-    Result<ChunkGrant> another = co_await pool.exchange(grant->chunk, now, 1, 1, now + 10s);
+    Result<ChunkGrant> another = co_await pool.take_after_failure(now, 1, 1, now + 10s);
     EXPECT_TRUE(another);
     EXPECT_NE(another->chunk, grant->chunk);
     done = true;
