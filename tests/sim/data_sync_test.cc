@@ -152,5 +152,51 @@ TEST(DataSync, WhoWasLetGoChangesNothingAnyMore) {
   EXPECT_EQ(flatten(**read).view().substr(0, 5), "first");
 }
 
+Task<Result<void>> truncate_to(FS* fs, InodeId inode, uint64_t size) {
+  FS::Changes changes;
+  changes.size = size;
+  const Result<AttributesView> done = co_await fs->set_attributes(inode, changes);
+  co_return done ? Result<void>() : done.error();
+}
+
+// Only the pages of a mapping can be written while a truncation waits for the master.
+TEST(DataSync, CommitsNoChunkThatWasMadeAfterATruncationDuringTheSync) {
+  SimCluster cluster(6, {});
+  ASSERT_TRUE(cluster.start());
+  auto made = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_log(fs); });
+  ASSERT_TRUE(made && *made);
+  const OpenFile log = **made;
+  const auto ends = [&cluster](const std::function<Task<Result<void>>(FS&)>& call, Duration limit = 50ms) {
+    const std::optional<Result<void>> done = cluster.run<Result<void>>(0, call, limit);
+    return done && *done;
+  };
+  const Buffer old_pages = Buffer::copy_of(std::string(3 * kMiB, 'o'));
+  const Buffer new_data = Buffer::copy_of(std::string(2 * kMiB, 'n'));
+  ASSERT_TRUE(ends([&](FS& fs) { return truncate_to(&fs, log.inode, old_pages.size()); }));
+  ASSERT_TRUE(ends([&](FS& fs) { return write_and_datasync(fs, log.handle, 0, "second"); }));
+
+  cluster.simulator().block(cluster.master(), cluster.mount_node(0));
+  ASSERT_FALSE(ends([&](FS& fs) { return truncate_to(&fs, log.inode, 0); }));
+  ASSERT_TRUE(ends([&](FS& fs) { return fs.write_pages(log.handle, 0, old_pages); }));
+  cluster.simulator().run_for(50ms);
+  for (size_t i = 0; i < cluster.servers(); ++i)
+    cluster.hang_disk(i, 0, 1s);
+  ASSERT_FALSE(ends([&](FS& fs) { return fs.fsync(log.handle, false); }));
+  cluster.simulator().unblock_all();
+  ASSERT_TRUE(ends([&](FS& fs) { return fs.write(log.handle, 0, new_data); }, 800ms));
+
+  const auto is_too_long = [&] {
+    const auto layout = cluster.master_server()->machine().layout(log.inode, 0, 1, ReadMode::kMayBlock);
+    return !layout || (!layout->empty() && layout->front().chunk.length > new_data.size());
+  };
+  EXPECT_FALSE(cluster.simulator().run_until(is_too_long, 2s));
+  ASSERT_TRUE(ends([&](FS& fs) { return fs.fsync(log.handle, false); }, 5s));
+  cut_power(cluster);
+  ASSERT_TRUE(cluster.start());
+  auto read = cluster.run<Result<Payload>>(0, [&](FS& fs) { return read_range(fs, log.inode, 0, 3 * kMiB); });
+  ASSERT_TRUE(read && *read);
+  EXPECT_TRUE(flatten(**read).view() == new_data.view());
+}
+
 }  // namespace
 }  // namespace cairn

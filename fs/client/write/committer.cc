@@ -164,9 +164,11 @@ Task<bool> Committer::is_removed(TimePoint until) {
 }
 
 Committer::Written Committer::written_so_far(WriteErrors::Moment began) const {
-  Written written{.attributes = pending_.state(), .lengths = {}, .began = began};
-  for (uint64_t index : chunks_.changed())
-    written.lengths[index] = chunks_.all().at(index).writer->length();
+  Written written{.attributes = pending_.state(), .chunks = {}, .began = began};
+  for (uint64_t index : chunks_.changed()) {
+    const std::shared_ptr<ChunkWriter>& writer = chunks_.all().at(index).writer;
+    written.chunks[index] = {.writer = writer, .length = writer->length()};
+  }
   return written;
 }
 
@@ -312,9 +314,9 @@ std::vector<CommitOp::Chunk> Committer::chunks_to_commit(const Written& written,
       add(index, chunk, chunk.writer->length());
     return items;
   }
-  for (const auto& [index, length] : written.lengths) {
+  for (const auto& [index, synced] : written.chunks) {
     auto found = open.find(index);
-    if (found != open.end()) add(index, found->second, length);
+    if (found != open.end() && found->second.writer == synced.writer.lock()) add(index, found->second, synced.length);
   }
   return items;
 }

@@ -59,8 +59,12 @@ class Committer {
   using Versions = std::map<uint64_t, uint64_t>;  // of chunks, by index
   // What a sync makes durable: the state when it began. Later writes may not be on disk yet when it commits.
   struct Written {
+    struct Chunk {
+      std::weak_ptr<ChunkWriter> writer;  // after a truncation, the same index may get another one
+      uint32_t length = 0;
+    };
     PendingAttributes::State attributes;
-    std::map<uint64_t, uint32_t> lengths;  // of the chunks that had changed, by index
+    std::map<uint64_t, Chunk> chunks;  // those that had changed, by index
     WriteErrors::Moment began;
   };
   struct Round;
