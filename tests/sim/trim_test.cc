@@ -134,5 +134,23 @@ TEST_F(Trim, DoesNotUndoLaterChangesOfAnyMount) {
   }
 }
 
+TEST_F(Trim, DelaysAnotherMountsTruncationWhileItOpensTheChunk) {
+  make("slow", 100 * kKiB);
+  File& file = files_.at("slow");
+  const FS::HandleId handle =
+      on_mount<FS::Opened>([&](FS& fs) { return fs.open(file.inode, {.write = true}); }).value().handle;
+  pass(2min);
+  for (size_t server = 0; server < cluster().servers(); ++server)
+    cluster().hang_disk(server, 0, 1s);
+  resize("slow", 2 * kKept);
+  pass(200ms);
+  ASSERT_TRUE(*cluster().run<Result<AttributesView>>(1, [&](FS& fs) { return set_size(fs, file.inode, kKept); }));
+  file.content.resize(kKept);
+  pass(10s);
+  EXPECT_TRUE(on_mount<void>([&](FS& fs) { return fs.fsync(handle, false); }));
+  resize("slow", 100 * kKiB);
+  expect_content("slow", file.content);
+}
+
 }  // namespace
 }  // namespace cairn
