@@ -71,12 +71,12 @@ class Queue(Program):
         for name in ("draft", "new", "taken"):
             os.mkdir(f"{self.anywhere()}/{name}")
 
-    @staticmethod
-    def take_jobs(place):
+    def take_jobs(self, place):
+        """Each worker has its own target, as docs/limits.md advises. Otherwise both renames can succeed during a remount."""
         jobs = []
         for name in os.listdir(f"{place}/new"):
             try:
-                taken = Path(place, "new", name).rename(f"{place}/taken/{name}")
+                taken = Path(place, "new", name).rename(f"{place}/taken/{name}.{self.places.index(place)}")
             except FileNotFoundError:
                 continue
             jobs.append((name, taken.read_bytes()))
