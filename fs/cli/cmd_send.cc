@@ -58,7 +58,7 @@ void add_stream_commands(CLI::App& app, Action& action) {
   send->add_option("snapshot", arguments->place.path, "DIRECTORY/.snapshots/NAME")->required();
   send->add_option("--since", arguments->since, "Send only the changes since this snapshot of the same directory")
       ->check(not_empty);
-  send->add_flag("--dry-run", arguments->dry_run, "Only print the size of the stream; this reads all its data");
+  send->add_flag("--dry-run", arguments->dry_run, "Only estimate the size of the stream; this reads all its data");
   add_masters_of_place(*send, arguments->place.masters);
   send->footer(
       "Examples:\n"

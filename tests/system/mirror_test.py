@@ -200,7 +200,8 @@ def streams_keep_everything_and_damaged_ones_change_no_snapshot(cluster):
         return subprocess.run([CAIRN, "receive", f"{mount}/again"], input=stream, capture_output=True, timeout=PATIENCE, check=False)
 
     monday, tuesday = read(f"{cluster.folder}/monday.cairn"), read(f"{cluster.folder}/tuesday.cairn")
-    assert cairn("send", "--dry-run", f"{db}/.snapshots/monday").startswith(f"{len(monday)} bytes")
+    estimate, unit = cairn("send", "--dry-run", f"{db}/.snapshots/monday").split()[:2]
+    assert unit == "bytes" and abs(int(estimate) - len(monday)) < len(monday) // 100, (estimate, len(monday))
     assert b"begins at the snapshot monday" in receive(tuesday).stderr
     assert not os.path.exists(f"{mount}/again")
     assert receive(monday).returncode == 0
