@@ -61,7 +61,8 @@ Task<void> write_later(FS* fs, HandleId handle, size_t bytes) {
 class Trees : public testing::Test {
  protected:
   void start(size_t masters = 1, uint64_t seed = 1) {
-    cluster_ = std::make_unique<SimCluster>(seed, SimClusterOptions{.masters = masters, .mounts = 3});
+    const SimClusterOptions options{.masters = masters, .mounts = 3, .client = {.names_local = with_journals_}};
+    cluster_ = std::make_unique<SimCluster>(seed, options);
     ASSERT_TRUE(cluster_->start());
     top_ = on<Entry>(0, [](FS& fs) { return fs.make_directory(kRootInode, "t", 0755, {}); })->attributes.inode;
   }
@@ -113,6 +114,7 @@ class Trees : public testing::Test {
   }
   Simulator& simulator() { return cluster_->simulator(); }
 
+  bool with_journals_ = false;  // only then do mounts change inodes themselves, and leave syncs unreported
   std::unique_ptr<SimCluster> cluster_;
   InodeId top_;
 };
@@ -346,6 +348,7 @@ TEST_F(Trees, ADeadMountsPartOfAQuotaIsFreed) {
 }
 
 TEST_F(Trees, ATimeCanBeSetWhileTheMountReturnsItsPartOfAQuota) {
+  with_journals_ = true;
   start();
   change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});
   simulator().run_for(2s);
@@ -355,6 +358,7 @@ TEST_F(Trees, ATimeCanBeSetWhileTheMountReturnsItsPartOfAQuota) {
   ASSERT_TRUE(on<void>(2, [&](FS& fs) { return fs.write(other, 0, Buffer::copy_of("y")); }));
   ASSERT_TRUE(write_unsynced(1, "timed", "x"));
   const InodeId timed = find(1, "timed");
+  ASSERT_TRUE(write_unsynced(0, "other", "x"));  // without this mount's part, the masters would reclaim nothing
   // This write waits for a lease inside the gate, and so delays the flush that the next one causes.
   cluster_->mount_node(2).pause();
   cluster_->mount_node(1).spawn(write_later(cluster_->file_system(1), shared, 1));
@@ -376,6 +380,7 @@ TEST_F(Trees, UnsyncedDataMustFitTheQuotaOfANewOwner) {
 }
 
 TEST_F(Trees, ADeadMountsPartOfAQuotaCoversItsUnreportedData) {
+  with_journals_ = true;
   start();
   change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});
   simulator().run_for(2s);
@@ -388,6 +393,12 @@ TEST_F(Trees, ADeadMountsPartOfAQuotaCoversItsUnreportedData) {
   const auto grow_to = [&](size_t bytes) {
     return on<void>(2, [&](FS& fs) { return fs.write(waiting, 0, Buffer::copy_of(std::string(bytes, 'x'))); });
   };
+  // The session ends after about 10 s. Stopped chunkservers delay the recovery, so the writer asks before its end.
+  simulator().run_for(7s);
+  for (size_t i = 0; i < cluster_->servers(); ++i) {
+    cluster_->server(i).pause();
+    simulator().after(5s, [this, i] { cluster_->server(i).resume(); });
+  }
   EXPECT_TRUE(grow_to(901).failed_with(ErrorCode::kQuota));
   EXPECT_TRUE(grow_to(900));
 }
