@@ -45,6 +45,7 @@ busybox mkdir -p dev/shm dev/pts
 busybox mount -t tmpfs none dev/shm
 busybox mount -t devpts none dev/pts
 busybox ip link set lo up
+busybox mount --move . /  # otherwise Linux refuses new user namespaces after chroot
 busybox chroot . /bin/bash @SCRIPT@ 2>&1
 busybox poweroff -f
 """
