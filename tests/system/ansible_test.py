@@ -64,7 +64,10 @@ class Control:
                     "CAIRN_TLS_DIR": f"{folder}/cairn-authority/ansible/tls", "CAIRN_RUN_DIR": folder}
 
     def run(self, script, check=True):
-        return run(["nsenter", "-t", str(self.process.pid), "-n", "bash", "-ec", script], INSTALL_PATIENCE, check, cwd=self.home, env=self.env)
+        """The script sees no mount of this machine's other clusters, because `cairn` would send its commands there."""
+        alone = ["nsenter", "-t", str(self.process.pid), "-n", "unshare", "--mount", "--propagation", "private"]
+        script = f"umount --all --types fuse.cairn --lazy --no-canonicalize --internal-only\n{script}"
+        return run([*alone, "bash", "-ec", script], INSTALL_PATIENCE, check, cwd=self.home, env=self.env)
 
     def play(self, words="", check=True):
         """Runs the manual's command. Returns its output."""
