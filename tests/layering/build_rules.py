@@ -13,6 +13,7 @@ NAMED_IS_ENOUGH = {
     "bench/disks/": "bench/disks/disk.py",
     "bench/micro/": "bench/micro/CMakeLists.txt",
     "bench/scale/": "bench/scale/CMakeLists.txt",
+    "common/base/allocator.cc": "common/base/CMakeLists.txt",
     "fs/csi/": "fs/csi/CMakeLists.txt",
 }
 
