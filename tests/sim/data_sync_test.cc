@@ -160,7 +160,7 @@ Task<Result<void>> truncate_to(FS* fs, InodeId inode, uint64_t size) {
 }
 
 // Only the pages of a mapping can be written while a truncation waits for the master.
-TEST(DataSync, CommitsNoChunkThatWasMadeAfterATruncationDuringTheSync) {
+TEST(DataSync, CommitsNoChunkOrSizeFromAfterATruncationDuringTheSync) {
   SimCluster cluster(6, {});
   ASSERT_TRUE(cluster.start());
   auto made = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_log(fs); });
@@ -187,7 +187,10 @@ TEST(DataSync, CommitsNoChunkThatWasMadeAfterATruncationDuringTheSync) {
 
   const auto is_too_long = [&] {
     const auto layout = cluster.master_server()->machine().layout(log.inode, 0, 1, ReadMode::kMayBlock);
-    return !layout || (!layout->empty() && layout->front().chunk.length > new_data.size());
+    const auto file = cluster.master_server()->machine().get_attributes(log.inode, ReadMode::kMayBlock);
+    if (!layout || !file) return true;
+    const uint64_t length = layout->empty() ? 0 : layout->front().chunk.length;
+    return length > new_data.size() || file->size > length;
   };
   EXPECT_FALSE(cluster.simulator().run_until(is_too_long, 2s));
   ASSERT_TRUE(ends([&](FS& fs) { return fs.fsync(log.handle, false); }, 5s));

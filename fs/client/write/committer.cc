@@ -105,6 +105,7 @@ Task<Result<void>> Committer::sync(Kind kind) {
       done = write_lock.error();
     }
     written = written_so_far(began);
+    pending_.sync_begins();
   }
   if (done) done = co_await make_durable(kind, written, until);
   chunks_.forget_complete();
@@ -341,8 +342,7 @@ Task<Result<void>> Committer::commit(Kind kind, Written written, bool seal, Time
     for (; !overwritten.empty() && op.overwritten.size() < kCommitChunksMax; overwritten.pop_back())
       op.overwritten.push_back(overwritten.back());
     const bool more = next < items.size() || !overwritten.empty();
-    // The file may have been truncated since, by this mount or another one.
-    uint64_t size = std::min(written.attributes.size, pending_.size());
+    uint64_t size = pending_.size_to_commit(written.attributes);
     if (next < items.size()) size = std::min(size, items[next].index * kChunkSizeBytes);
     if (size > inode_.attributes.size) op.size_at_least = size;
     op.stays_ahead = stays && next == items.size();

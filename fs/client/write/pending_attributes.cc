@@ -108,6 +108,7 @@ void PendingAttributes::follow() {
 void PendingAttributes::truncated(const Attributes& now) {
   content_ = now.data_change;
   size_ = now.size;
+  truncated_to_ = std::min(truncated_to_, now.size);
   grown_to_ = 0;
   size_in_doubt_ = false;
   ahead_ = false;

@@ -3,6 +3,7 @@
 // Pure; event-loop thread only.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -65,6 +66,9 @@ class PendingAttributes {
   State state() const {
     return {.size = size_, .mtime = mtime_, .bytes = bytes_, .generation = generation_, .cuts = cuts_};
   }
+  void sync_begins() { truncated_to_ = UINT64_MAX; }
+  // The size that a commit of `state` may report. Data past a truncation since the sync began is not on disk yet.
+  uint64_t size_to_commit(const State& state) const { return std::min({state.size, size_, truncated_to_}); }
   void commit_begins() { ahead_ = false; }  // whatever its result is
   // The masters have accepted `op`, which may be only a part of the commit.
   void accepted(const CommitOp& op, const Attributes& answer);
@@ -123,6 +127,7 @@ class PendingAttributes {
   uint64_t size_;
   uint64_t grown_to_ = 0;  // by grow_to(), since the size was last taken from the masters
   uint64_t cuts_ = 0;
+  uint64_t truncated_to_ = UINT64_MAX;  // the lowest size since sync_begins()
   uint64_t content_;
   bool dirty_ = false;
   bool ahead_ = false;
