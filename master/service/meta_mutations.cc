@@ -100,6 +100,10 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePo
       return reply->new_parent.inode == directory ? &reply->new_parent : nullptr;
     });
   }
+  if (prepared.not_empty) {  // it was emptied meanwhile
+    const Recalls::Change late = kept_.recalls.begin(session, {{prepared.not_empty, RecallKind::kContent}});
+    (void)co_await kept_.recalls.ask_all(late.id(), deadline);
+  }
   finish(session, what, prepared.change.id(), *reply);
   co_return reply;
 }
@@ -168,7 +172,7 @@ Task<Result<std::vector<Touched>>> MetaMutations::find_and_lock(SessionId sessio
       Result<void> told = co_await leases_.wait_told(session, name.directory, deadline);
       if (!told) co_return told.error();
     }
-    Result<Affected> affected = co_await find_affected(session, what);
+    Result<Affected> affected = co_await find_affected(session, what, prepared);
     if (!affected) co_return affected.error();
     std::vector<Touched> touched;
     std::vector<InodeId> inodes;
@@ -203,7 +207,7 @@ Task<Result<std::vector<Touched>>> MetaMutations::find_and_lock(SessionId sessio
   }
 }
 
-Task<Result<Affected>> MetaMutations::find_affected(SessionId session, const Description& what) {
+Task<Result<Affected>> MetaMutations::find_affected(SessionId session, const Description& what, Prepared& prepared) {
   std::vector<NamedInode> named(what.names.size());
   for (size_t i = 0; i < named.size(); ++i) {
     const NameUse& name = what.names[i];
@@ -213,6 +217,7 @@ Task<Result<Affected>> MetaMutations::find_affected(SessionId session, const Des
     // Programs often try to remove directories that are not empty. These stay, so nothing is recalled. But an exclusive
     // holder may have emptied one.
     const bool stays = !name.before.file && entry->size != 0 && leases_.is_told(session, entry->inode);
+    prepared.not_empty = stays ? entry->inode : InodeId();
     if (!stays) named[i] = {entry->inode, entry->type};
   }
   co_return affected_by(what, named);

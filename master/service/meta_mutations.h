@@ -42,7 +42,8 @@ class MetaMutations {
     ObjectLocks::Held objects;
     Recalls::Change change;
     SnapshotGate::Pass pass;
-    InodeId losing;  // a file that may lose its last name
+    InodeId losing;     // a file that may lose its last name
+    InodeId not_empty;  // a directory that is not recalled, because its removal will probably fail
   };
   Task<Result<MutationReply>> propose(MutateRequest request, TimePoint deadline);
   Task<Result<void>> take_turns(SessionId session, const Description& what, TimePoint deadline);
@@ -52,7 +53,7 @@ class MetaMutations {
   // changes to these names.
   Task<Result<std::vector<Touched>>> find_and_lock(SessionId session, const Description& what, Prepared& prepared,
                                                    TimePoint deadline);
-  Task<Result<Affected>> find_affected(SessionId session, const Description& what);
+  Task<Result<Affected>> find_affected(SessionId session, const Description& what, Prepared& prepared);
   void finish(SessionId session, const Description& what, ChangeId change, MutationReply& reply);
   Lease lease_of_directories(SessionId session, ChangeId change, const MutationReply& reply);
 

@@ -11,6 +11,7 @@
 #include "common/base/units.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
+#include "tests/sim/keep_result.h"
 #include "tests/support/sim_cluster.h"
 
 namespace cairn {
@@ -558,6 +559,29 @@ TEST_F(Coherence, ARecallDoesNotWaitForWhatWaitsForIt) {
     EXPECT_LT(cluster_.simulator().now() - began, 1s) << wait.count();
     close(1, theirs);
   }
+}
+
+// The masters do not recall a directory whose removal will probably fail.
+TEST(RemovedDirectory, IsRecalledIfItWasEmptiedAtTheLastMoment) {
+  SimCluster cluster(11, {.mounts = 3});
+  ASSERT_TRUE(cluster.start());
+  const auto on = [&cluster]<class T>(size_t mount, Task<Result<T>> call) {
+    return cluster.run<Result<T>>(mount, [&call](FS&) { return std::move(call); }).value_or(Error(ErrorCode::kTimeout));
+  };
+  FS& user = *cluster.file_system(1);
+  const InodeId directory = on(1, user.make_directory(kRootInode, "d", 0755, {})).value().attributes.inode;
+  ASSERT_TRUE(on(1, user.make_directory(directory, "last", 0755, {})));
+  ASSERT_TRUE(on(2, cluster.file_system(2)->get_attributes(kRootInode)));
+  cluster.mount_node(2).pause();  // the removal waits for its answer
+  const auto removed = std::make_shared<std::optional<Result<void>>>();
+  cluster.mount_node(0).spawn(keep_result(cluster.file_system(0)->remove_directory(kRootInode, "d"), removed));
+  cluster.simulator().run_for(200ms);
+  ASSERT_TRUE(on(1, user.remove_directory(directory, "last")));
+  ASSERT_TRUE(on(1, user.get_attributes(directory)));
+  cluster.mount_node(2).resume();
+  cluster.simulator().run_until([&removed] { return removed->has_value(); }, 10s);
+  ASSERT_TRUE(removed->value_or(Error(ErrorCode::kTimeout)));
+  EXPECT_TRUE(on(1, user.get_attributes(directory)).failed_with(ErrorCode::kStale));
 }
 
 }  // namespace
