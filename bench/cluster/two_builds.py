@@ -1,19 +1,21 @@
 #!/usr/bin/env python3
 """Compare this build with another, closely enough to see a few percent.
 
-  two_builds.py OTHER_CAIRN [--servers] [--mounts N] [--only NAME,...]
+  two_builds.py OTHER_CAIRN [--servers] [--tls] [--mounts N] [--only NAME,...]
 
 Starts a local cluster, and mounts it once with this build and twice with the other. Each round runs a short batch on
 all three, in a random order, so that changes of the machine's speed affect them alike. Two processes of one build differ
 by several percent, so new mounts follow after ten rounds. Prints the median ratio of these mounts, and their range. The
 second mount of the other build shows what chance alone gives. Needs root.
 
-With --servers, each mount has a new cluster of its own build, so that the servers are compared too.
+With --servers, each mount has a new cluster of its own build, so that the servers are compared too. The
+processor time then includes theirs.
 """
 
 import argparse
 import contextlib
 import glob
+import json
 import os
 import random
 import shutil
@@ -75,6 +77,18 @@ def stream(folder: str, count: int) -> None:
             f.write(MIB)
 
 
+def read_stream(folder: str, count: int) -> None:
+    """The first batch writes the file. The chunkservers then have it in their page cache, but the mount does not."""
+    if not os.path.exists(f"{folder}/large"):
+        stream(folder, count)
+    piece = bytearray(len(MIB))
+    with open(f"{folder}/large", "rb", buffering=0) as f:
+        os.fsync(f.fileno())
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        while f.readinto(piece):
+            assert piece[:4096] == MIB[:4096]
+
+
 # Each has the operations in a batch, and the function that runs them.
 WORKLOADS: dict[str, tuple[int, Callable[[str, int], None]]] = {
     "write": (4000, lambda folder, count: overwrite(folder, count, sync=False)),
@@ -83,6 +97,7 @@ WORKLOADS: dict[str, tuple[int, Callable[[str, int], None]]] = {
     "create": (600, create),
     "list": (4000, list_files),
     "large": (64, stream),
+    "read": (128, read_stream),
 }
 
 
@@ -90,12 +105,13 @@ WORKLOADS: dict[str, tuple[int, Callable[[str, int], None]]] = {
 class Subject:
     path: str
     pid: int
+    server_pids: list[int]
     seconds: list[float] = field(default_factory=list)
     processor_seconds: list[float] = field(default_factory=list)
 
     def used_seconds(self) -> float:
         total_ns = 0
-        for name in glob.glob(f"/proc/{self.pid}/task/*/schedstat"):
+        for name in (name for pid in [self.pid, *self.server_pids] for name in glob.glob(f"/proc/{pid}/task/*/schedstat")):
             with open(name) as f:
                 total_ns += int(f.read().split()[0])
         return total_ns / 1e9
@@ -114,17 +130,19 @@ class Subject:
 def mounted(cluster: Cluster, program: str, name: str, own_servers: bool) -> Iterator[Subject]:
     path = os.path.join(cluster.folder, name)
     os.makedirs(path, exist_ok=True)
+    servers = []
     with contextlib.ExitStack() as cleanup:
         if own_servers:
             data = f"{path}-data"
             cleanup.callback(shutil.rmtree, data, ignore_errors=True)
             cleanup.callback(run, [program, "local", "down", "--dir", data], check=False)
-            run([program, "local", "up", "--dir", data, "--mount", path])
+            run([program, "local", "up", "--dir", data, "--mount", path, *(["--tcp"] if cluster.tcp else [])])
+            servers = json.loads(run([program, "local", "status", "--dir", data, "--json"]).stdout)["programs"]
         else:
             cluster.mounts.append(path)
             run([program, "mount", cluster.masters(), path])
             cleanup.callback(cluster.umount, path)
-        subject = Subject(path, int(cluster.mount_pids(path)["pid"]))
+        subject = Subject(path, int(cluster.mount_pids(path)["pid"]), [server["pid"] for server in servers])
         os.mkdir(f"{path}/{subject.pid}")
         yield subject
         shutil.rmtree(f"{path}/{subject.pid}")
@@ -174,13 +192,14 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("other", metavar="OTHER_CAIRN", help="the program cairn of the other build")
     parser.add_argument("--servers", action="store_true", help="give each mount a cluster of its own build")
+    parser.add_argument("--tls", action="store_true", help="use TCP with TLS instead of Unix sockets")
     parser.add_argument("--mounts", type=int, default=9, help="of each kind, one after the other")
     parser.add_argument("--only", default=",".join(WORKLOADS), help="default: %(default)s")
     arguments = parser.parse_args()
     workloads = arguments.only.split(",")
     if unknown := set(workloads) - set(WORKLOADS):
         parser.error(f"unknown workload: {', '.join(sorted(unknown))}")
-    cluster = Cluster()
+    cluster = Cluster(tcp=arguments.tls)
     try:
         measure(cluster, arguments.other, workloads, arguments.mounts, arguments.servers)
     finally:

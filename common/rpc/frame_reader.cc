@@ -1,5 +1,9 @@
 #include "common/rpc/frame_reader.h"
 
+#include <algorithm>
+
+#include "common/base/crc32c.h"
+#include "common/base/units.h"
 #include "common/runtime/future.h"
 #include "common/runtime/scoped_timer.h"
 
@@ -8,6 +12,17 @@ namespace cairn {
 namespace {
 std::span<std::byte> bytes_of(std::string& text) {
   return std::as_writable_bytes(std::span(text));
+}
+
+// Adds the checksums of the blocks that have arrived, while these are still in the processor's cache.
+void sum_arrived_blocks(Frame& frame, size_t missing_bytes) {
+  const std::span<const std::byte> payload = frame.payload.span();
+  frame.checksums.reserve((payload.size() + kBlockSizeBytes - 1) / kBlockSizeBytes);
+  for (size_t begin = frame.checksums.size() * kBlockSizeBytes; begin < payload.size(); begin += kBlockSizeBytes) {
+    const size_t size = std::min<size_t>(kBlockSizeBytes, payload.size() - begin);
+    if (begin + size + missing_bytes > payload.size()) return;
+    frame.checksums.push_back(crc32c(payload.subspan(begin, size)));
+  }
 }
 }  // namespace
 
@@ -76,23 +91,26 @@ Task<Result<Frame>> FrameReader::receive_frame() {
   Frame frame{.header = *header,
               .message = std::string(header->message_bytes, '\0'),
               .payload = Buffer::allocate(header->payload_bytes)};
-  for (std::span<std::byte> part : {bytes_of(frame.message), frame.payload.mutable_span()}) {
-    const std::span<std::byte> rest = part.subspan(buffer_.take(part));
-    if (rest.empty()) continue;
-    Result<void> read = co_await receive_all(rest);
-    if (!read) co_return read.error();
-  }
+  Result<void> read;
+  std::span<std::byte> rest = bytes_of(frame.message).subspan(buffer_.take(bytes_of(frame.message)));
+  if (!rest.empty()) read = co_await receive_all(rest);
+  if (!read) co_return read.error();
+  rest = frame.payload.mutable_span().subspan(buffer_.take(frame.payload.mutable_span()));
+  if (!rest.empty()) read = co_await receive_all(rest, sums_payloads_ ? &frame : nullptr);
+  if (!read) co_return read.error();
+  if (sums_payloads_) sum_arrived_blocks(frame, 0);
   Result<void> sound = check_message(*header, frame.message);
   if (!sound) co_return sound.error();
   co_return frame;
 }
 
-Task<Result<void>> FrameReader::receive_all(std::span<std::byte> out) {
+Task<Result<void>> FrameReader::receive_all(std::span<std::byte> out, Frame* frame) {
   while (!out.empty()) {
     Result<size_t> count = co_await stream_.read_some(out);
     if (!count) co_return count.error();
     count_received(*count);
     out = out.subspan(*count);
+    if (frame != nullptr) sum_arrived_blocks(*frame, out.size());
   }
   co_return Result<void>();
 }

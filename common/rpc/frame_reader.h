@@ -20,13 +20,14 @@ namespace cairn {
 class FrameReader {
  public:
   FrameReader(World& world, Stream& stream) : executor_(world.executor()), clock_(world.clock()), stream_(stream) {}
-  // Continues on another loop where `before` has stopped.
+  // Continues on an I/O thread where `before` has stopped. Its frames have Frame::checksums.
   FrameReader(Executor& executor, Clock& clock, Stream& stream, FrameReader&& before)
       : executor_(executor),
         clock_(clock),
         stream_(stream),
         buffer_(std::move(before.buffer_)),
-        received_bytes_(before.received_bytes_) {}
+        received_bytes_(before.received_bytes_),
+        sums_payloads_(true) {}
 
   // Returns kUnavailable at the end of the stream, and says in the context if this is inside a frame.
   Task<Result<Frame>> receive_frame();
@@ -49,7 +50,8 @@ class FrameReader {
   Task<void> wait_for_next_pass();
   void count_received(size_t bytes);
   Task<Result<void>> receive_more();
-  Task<Result<void>> receive_all(std::span<std::byte> out);
+  // `frame`: if `out` is the end of its payload, the blocks that arrive get their checksums.
+  Task<Result<void>> receive_all(std::span<std::byte> out, Frame* frame = nullptr);
 
   Executor& executor_;
   Clock& clock_;
@@ -58,6 +60,7 @@ class FrameReader {
   uint32_t frames_this_pass_ = 0;
   uint64_t bytes_this_pass_ = 0;
   uint64_t received_bytes_ = 0;
+  bool sums_payloads_ = false;
   std::function<void()> on_received_;
 };
 

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/crc32c.h"
 #include "common/base/units.h"
 #include "common/runtime/task_group.h"
 
@@ -43,7 +42,6 @@ class FrameThread::OnThread {
       Result<Frame> frame = co_await in_.receive_frame();
       const bool intact = frame.has_value();
       const uint64_t bytes = intact ? kQueuedFrameBytes + frame->message.size() + frame->payload.memory_bytes() : 0;
-      if (intact) frame->checksums = block_checksums(frame->payload.span());
       more = co_await received_->push(std::move(frame), bytes);
       more = more && intact;
     }

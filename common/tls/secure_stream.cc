@@ -42,6 +42,9 @@ Task<Result<void>> send_output(SecuredPtr secured) {
   std::swap(secured->sending, output);
   std::span<const std::byte> piece = secured->sending;
   Result<void> sent = co_await secured->plain->write(std::span(&piece, 1));
+  // Use the same memory again, because it is in the processor's cache. Only a read can have added output meanwhile.
+  secured->sending.clear();
+  if (output.empty()) std::swap(secured->sending, output);
   co_return sent;
 }
 

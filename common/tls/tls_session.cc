@@ -207,13 +207,20 @@ Error TlsSession::failure(int result, std::string_view doing) {
 
 // ---- data
 
+// Calls of OpenSSL are costly even if they find nothing, and so is clearing its errors.
 Result<size_t> TlsSession::read(std::span<std::byte> out) {
-  ERR_clear_error();
-  size_t got = 0;
-  int result = SSL_read_ex(ssl_.get(), out.data(), out.size(), &got);
-  if (result == 1) return got;
-  if (SSL_get_error(ssl_.get(), result) == SSL_ERROR_WANT_READ) return size_t{0};
-  return failure(result, "its data is not TLS, or was altered in transit");
+  size_t total = 0;
+  if (has_input()) ERR_clear_error();
+  while (!read_error_ && total < out.size() && has_input()) {
+    size_t got = 0;
+    const int result = SSL_read_ex(ssl_.get(), out.subspan(total).data(), out.size() - total, &got);
+    total += result == 1 ? got : 0;
+    if (result == 1) continue;
+    if (SSL_get_error(ssl_.get(), result) == SSL_ERROR_WANT_READ) break;
+    read_error_ = failure(result, "its data is not TLS, or was altered in transit");
+  }
+  if (total == 0 && read_error_) return *read_error_;
+  return total;
 }
 
 Result<void> TlsSession::write(std::span<const std::byte> bytes) {

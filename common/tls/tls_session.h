@@ -40,7 +40,8 @@ class TlsSession {
   // (kUnavailable), not as refusals.
   void established() { failed_ = ErrorCode::kUnavailable; }
 
-  // Returns the number of decrypted bytes; 0: more must be received first. kUnavailable at the end of the connection.
+  // Decrypts as much as has been received and fits, and returns the number of bytes; 0: more must be received first.
+  // kUnavailable at the end of the connection. An error follows the data before it.
   Result<size_t> read(std::span<std::byte> out);
   Result<void> write(std::span<const std::byte> bytes);
   std::vector<std::byte>& output() { return output_; }
@@ -55,6 +56,7 @@ class TlsSession {
   static int on_verify(int preverified, X509_STORE_CTX* store);
   static int on_choose_protocol(SSL* ssl, const unsigned char** out, unsigned char* out_size, const unsigned char* in,
                                 unsigned in_size, void* self);
+  bool has_input() const { return input_begin_ != input_end_ || SSL_pending(ssl_.get()) > 0; }
   // Detects from the first byte that the other side does not use TLS.
   std::optional<Error> not_tls();
   // The error of a call that returned `result`.
@@ -72,6 +74,7 @@ class TlsSession {
   std::vector<std::byte> output_;
   PeerCheck check_;
   ErrorCode failed_ = ErrorCode::kUnauthorized;
+  std::optional<Error> read_error_;
   bool first_byte_seen_ = false;
   uint64_t sent_since_new_key_ = 0;
   SslPtr ssl_;  // last member, because it uses the others
