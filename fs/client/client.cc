@@ -228,6 +228,11 @@ bool Client::has_lease(InodeId id) const {
   return inode && inode->lease.stage == HeldState::Stage::kHeld;
 }
 
+bool Client::keeps_lease(InodeId id) const {
+  const Inode* inode = inodes.find(id);
+  return inode != nullptr && leases.usable(*inode);
+}
+
 std::vector<HeldLease> Client::held_leases() {
   std::vector<HeldLease> held = leases.held();
   for (HeldLease& lease : held) {

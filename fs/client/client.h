@@ -205,6 +205,7 @@ class Client final : public FileSystem {
   }
   void abandon(RequestId request) override { master.abandon(request); }
   Duration lease_left(InodeId inode) const override { return view.left(inode); }
+  bool keeps_lease(InodeId id) const override;
   void forget(InodeId inode) override { files.forgotten(inode); }
   std::vector<Address> masters() const override { return master.masters(); }
   SessionId session() const override { return master.session(); }

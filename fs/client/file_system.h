@@ -113,6 +113,8 @@ class KernelCaches {
   virtual Task<void> forget_name(InodeId directory, std::string name) = 0;
   // Invalidates all names in the directory: this mount will not learn of further changes there.
   virtual Task<void> forget_names(InodeId) { co_return; }
+  // Another mount may change a name of the inode next. Invalidates its names that no directory's lease covers.
+  virtual Task<void> forget_moved_names(InodeId /*inode*/) { co_return; }
   // Invalidates everything. The session has ended, and other mounts may have changed any inode.
   virtual Task<void> forget_everything() = 0;
   // The masters have refused to create an inode that the kernel has already received.
@@ -241,6 +243,8 @@ class FileSystem {
   // lease, while it is being recalled, and while the session is suspended. A lease does not make older answers valid
   // again: KernelCaches invalidates what was recalled.
   virtual Duration lease_left(InodeId inode) const = 0;
+  // Whether the mount has the inode's lease, and no recall of it is under way. Own changes do not count here.
+  virtual bool keeps_lease(InodeId inode) const { return lease_left(inode) > Duration::zero(); }
 
   // attributes
   virtual Task<Result<AttributesView>> get_attributes(InodeId inode) = 0;

@@ -23,6 +23,7 @@ Task<void> forget_in_kernel(KernelCaches& kernel, const Recall& recall, bool goe
   }
   if (goes) co_await kernel.forget_pages(recall.inode);
   if (goes) co_await kernel.forget_names(recall.inode);  // if it is a directory
+  if (goes || recall.kind == RecallKind::kAttributes) co_await kernel.forget_moved_names(recall.inode);
 }
 }  // namespace
 
@@ -133,6 +134,7 @@ Task<void> RecallHandler::forget_lease(InodeId id) {
   // Also if the file was never read: the kernel keeps the pages that programs have written.
   co_await (directory ? kernel->forget_attributes(id) : kernel->forget_pages(id));
   if (directory) co_await kernel->forget_names(id);
+  co_await kernel->forget_moved_names(id);
 }
 
 }  // namespace cairn

@@ -8,6 +8,7 @@ cairn_library(fuse
     activity/trace_readers.cc
     activity/viewer.cc
     caches/answers.cc
+    caches/busy_trees.cc
     callers/caller_state.cc
     callers/caller_watch.cc
     callers/command_proofs.cc
@@ -22,6 +23,7 @@ cairn_library(fuse
     kernel_mount.cc
     caches/kernel_pages.cc
     loop_watch.cc
+    caches/moved_name.cc
     caches/name_recalls.cc
     caches/notifications.cc
     caches/notifier.cc

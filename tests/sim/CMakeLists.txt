@@ -65,6 +65,7 @@ cairn_test(sim_test
     kernel_rules_test.cc
     kernel_signals_test.cc
     kernel_test.cc
+    kernel_waits_test.cc
     locks_test.cc
     longest_lists_test.cc
     lost_segments_test.cc
@@ -155,6 +156,8 @@ cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 C
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 100 LONG 100 ARGS --kernel --faults none)
 cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 40 LONG 60 ARGS --kernel)
+# Another mount creates a name again before this kernel has processed its removal.
+cairn_seeds_test(sim_late_unlink_seed PROGRAM cairn_sim SEED 74100914 COUNT 1 ARGS --kernel --names --masters 1)
 # Their processes die at random messages, and are replaced.
 # Two mounts remove the last two names of a file at the same time.
 cairn_seeds_test(sim_last_names_seed PROGRAM cairn_sim SEED 34009554 COUNT 1 ARGS --kernel --names --masters 1)

@@ -156,6 +156,21 @@ TEST_P(KernelNames, NamesOfAReadOnlyMountLastLongerIfTheKernelCanEndTheirTimeout
   expect_submount();
 }
 
+TEST_P(KernelNames, AReadOnlyMountDoesNotDelayChangesOfAFileWithManyNames) {
+  second_is_read_only_ = true;
+  start_with_submount();
+  create(0, "/jobs/0");
+  for (int i = 1; i < 8; ++i)
+    EXPECT_EQ(0, run(0, kernel(0).link("/jobs/0", "/jobs/" + std::to_string(i))));
+  cluster_->simulator().run_for(10s);
+  for (int i = 0; i < 8; ++i)
+    EXPECT_EQ(0, stat_error(1, "/jobs/" + std::to_string(i)));
+  const TimePoint before = now();
+  EXPECT_EQ(0, run(0, kernel(0).unlink("/jobs/0")));
+  EXPECT_LT(now() - before, 500ms);
+  EXPECT_EQ(ENOENT, stat_error(1, "/jobs/0"));
+}
+
 TEST_P(KernelNames, ANameThatBothMountsHaveRenamedDoesNotKeepARemovedFile) {
   start_with_submount();
   create(0, "/first");

@@ -218,7 +218,8 @@ struct KeptKernelInode {
     kPages = 1,
     kDropping = 2,  // its pages are outdated, and are being dropped
     kOwnerKnown = 4,
-    kMayBeLost = 8,  // KernelInode::may_be_lost()
+    kMayBeLost = 8,    // KernelInode::may_be_lost()
+    kCoversName = 16,  // KernelInode::covers_a_name()
   };
   uint64_t inode = 0;
   uint64_t lookups = 0;

@@ -1,5 +1,6 @@
 #include "fs/fuse/caches/answers.h"
 
+#include <algorithm>
 #include <cerrno>
 
 namespace cairn {
@@ -8,6 +9,9 @@ Answers::Told Answers::to_tell(const KernelInode& directory, const KernelInode& 
                                EntryTimes allowed) {
   Told told{.attributes = attributes, .times = {.attributes = inode.attribute_time(allowed.attributes)}};
   if (inode.link_before(attributes.size)) told.times.attributes = Duration::zero();
+  // The names of a file with many links are not all stored, so a recall must wait for their timeouts.
+  const bool has_many = attributes.type != FileType::kDirectory && attributes.nlink > KernelInode::kEarlierNamesMax + 1;
+  if (has_many) allowed.name = std::min(allowed.name, KernelInode::kNameTime);
   if (!inode.owner_changed()) told.times.name = directory.name_time(allowed.name);
   // Attributes that come with a name are read without waiting for writers. Without a lease, their size may be older
   // than data that a READ has brought or is bringing. The kernel would clear its pages past the older end, and keep the

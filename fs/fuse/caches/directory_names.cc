@@ -7,7 +7,8 @@ namespace cairn {
 NameTimeout NameTimeout::with(const NameTimeout& other) const {
   return {.until = std::max(until, other.until),
           .applied = std::max(applied, other.applied),
-          .renewed = std::max(renewed, other.renewed)};
+          .renewed = std::max(renewed, other.renewed),
+          .in_directory = std::max(in_directory, other.in_directory)};
 }
 
 DirectoryNames::Name& DirectoryNames::find_or_add(std::string_view name) {
@@ -28,7 +29,27 @@ void DirectoryNames::set_inode(std::string_view name, InodeId inode) {
 NameTimeout DirectoryNames::erase(std::string_view name, InodeId inode) {
   const auto found = names_.find(name);
   if (found == names_.end() || found->second.inode != inode) return {};
-  return names_.extract(found).mapped().timeout;
+  found->second.inode = {};
+  return found->second.is_target ? found->second.timeout : names_.extract(found).mapped().timeout;
+}
+
+void DirectoryNames::leaves(std::string_view name, TimePoint applied) {
+  const TimePoint until = std::min(timeout_of(name).until, applied);
+  leaving_ = {.name = std::string(name), .inode = inode_of(name), .until = until};
+}
+
+void DirectoryNames::forgotten(InodeId inode) {
+  if (leaving_ && leaving_->inode == inode) leaving_.reset();
+}
+
+void DirectoryNames::may_be_target(std::string_view name, const NameTimeout& timeout) {
+  extend(name, timeout);
+  find_or_add(name).is_target = true;
+}
+
+void DirectoryNames::rename_ended(std::string_view name) {
+  if (const auto found = names_.find(name); found != names_.end()) found->second.is_target = false;
+  erase(name, InodeId());
 }
 
 void DirectoryNames::extend(std::string_view name, const NameTimeout& timeout) {
@@ -39,12 +60,15 @@ void DirectoryNames::extend(std::string_view name, const NameTimeout& timeout) {
 
 NameTimeout DirectoryNames::timeout_of(std::string_view name) const {
   const auto found = names_.find(name);
-  return found == names_.end() ? NameTimeout() : found->second.timeout;
+  const NameTimeout listed = found == names_.end() ? NameTimeout() : found->second.timeout;
+  return leaving_ && leaving_->name == name ? listed.with({.until = leaving_->until}) : listed;
 }
 
 void DirectoryNames::expired(std::string_view name, const NameTimeout& seen) {
   const auto found = names_.find(name);
-  if (found != names_.end() && found->second.timeout == seen) found->second.timeout = {};
+  if (timeout_of(name) != seen) return;
+  if (found != names_.end()) found->second.timeout = {};
+  if (leaving_ && leaving_->name == name) leaving_.reset();
 }
 
 void DirectoryNames::use_until(std::string_view name, TimePoint until) {
@@ -59,8 +83,9 @@ TimePoint DirectoryNames::used_until(std::string_view name) const {
 std::vector<std::string> DirectoryNames::timed(TimePoint now) const {
   std::vector<std::string> running;
   if (now >= until_) return running;
+  if (leaving_ && now < leaving_->until) running.push_back(leaving_->name);
   for (const auto& [name, entry] : names_) {
-    if (now < entry.timeout.until) running.push_back(name);
+    if (now < entry.timeout.in_directory) running.push_back(name);
   }
   return running;
 }

@@ -193,6 +193,10 @@ std::vector<KernelInode::Place> KernelInode::places() const {
   return all;
 }
 
+bool KernelInode::covers_a_name() const {
+  return all_.clock_.now() < covers_name_until_;
+}
+
 // ---------------------------------------------------------------- names in a directory
 
 KernelInode::Directory& KernelInode::directory() {
@@ -212,12 +216,24 @@ Duration KernelInode::name_time(Duration allowed) const {
   const bool snapshot = in_snapshot(id_) && snapshot_slot(id_) != 0;
   const bool read_only =
       all_.long_names_ == LongNames::kEverywhere || (snapshot && all_.long_names_ == LongNames::kInSnapshots);
+  // No writer changes a snapshot.
+  if (!snapshot && all_.busy_trees_.contains(id_, all_.clock_.now())) return Duration::zero();
   return std::min(allowed, read_only ? kReadOnlyNameTime : kNameTime);
 }
 
+// A new name never waits for a timeout. Further collisions in one directory say nothing about the tree around it.
+void KernelInode::name_recalled(std::string_view name) {
+  const TimePoint now = all_.clock_.now();
+  if (!names().inode_of(name) || now >= directory_->in_use_until) return;
+  const bool is_first = now >= std::exchange(directory_->collided_until, now + all_.conflict_time_);
+  const bool waits = now < names().timeout_of(name).until;
+  if (is_first && all_.conflict_time_ > Duration::zero()) all_.busy_trees_.collided(id_, waits, now);
+}
+
 void KernelInode::name_timed(std::string_view name, Duration time, bool renews) {
-  if (time <= Duration::zero()) return;
   const TimePoint applied = all_.clock_.now() + kTakenWithin;
+  directory().in_use_until = applied + kNameTime;
+  if (time <= Duration::zero()) return;
   const TimePoint before = names().until();
   directory().names.extend(name,
                            {.until = applied + time, .applied = applied, .renewed = renews ? applied : TimePoint()});
@@ -225,16 +241,27 @@ void KernelInode::name_timed(std::string_view name, Duration time, bool renews) 
   if (tenths_until(names().until()) != tenths_until(before)) keep();  // a listing gets here for each entry
 }
 
+void KernelInode::name_unlinked(std::string_view name) {
+  directory().names.leaves(name, all_.clock_.now() + kTakenWithin);
+  directory().names.erase(name, names().inode_of(name));
+}
+
 void KernelInode::name_used(std::string_view name) {
   directory().names.use_until(name, all_.clock_.now() + kTakenWithin);
 }
 
-void KernelInode::name_may_move(std::string_view name, KernelInode& to, std::string_view new_name) const {
+void KernelInode::name_may_move(std::string_view name, KernelInode& to, std::string_view new_name,
+                                KernelInode* covering) const {
   const TimePoint now = all_.clock_.now();
   if (now >= names().until()) return;
   const NameTimeout moved{.applied = now + kTakenWithin};
-  const NameTimeout listed = names().timeout_of(name);
-  if (now < listed.until) to.directory().names.extend(new_name, listed.with(moved));
+  NameTimeout listed = names().timeout_of(name);
+  listed.in_directory = covering != nullptr ? TimePoint() : listed.until;
+  if (covering != nullptr) {
+    covering->covers_name_until_ = std::max(covering->covers_name_until_, listed.until);
+    covering->keep();
+  }
+  if (now < listed.until) to.directory().names.may_be_target(new_name, listed.with(moved));
   if (now < names().unlisted().until) to.directory().names.extend_unlisted(names().unlisted().with(moved));
   to.keep();
 }
@@ -347,6 +374,7 @@ void KernelInode::keep() {
   if (dropping() || has_unknown_tail) kept.flags |= KeptKernelInode::kDropping;
   if (owners_.known()) kept.flags |= KeptKernelInode::kOwnerKnown;
   if (directory_ && directory_->may_be_lost) kept.flags |= KeptKernelInode::kMayBeLost;
+  if (covers_a_name()) kept.flags |= KeptKernelInode::kCoversName;
   if (is_directory()) return all_.memory_->put(record_, kept, std::string(bytes_of_record(parent_.value)) + name_);
   all_.memory_->put(record_, kept, may_have_pages() && size_ ? bytes_of_record(*size_) : std::string_view());
 }
@@ -360,6 +388,8 @@ void KernelInode::restore(const KeptKernelInode& kept, std::string_view tail) {
              .incomplete = (kept.flags & KeptKernelInode::kOwnerKnown) == 0};
   if ((kept.flags & KeptKernelInode::kPages) != 0) pages_ = ++all_.moment_;
   drop_inherited_ = (kept.flags & KeptKernelInode::kDropping) != 0;
+  if ((kept.flags & KeptKernelInode::kCoversName) != 0)
+    covers_name_until_ = all_.clock_.now() + kNameTime + kTakenWithin;
   mapping_handles_ = kept.mapping_handles;
   size_min_ = 0;
   if (!is_directory() && !tail.empty()) size_ = take_from_record<uint64_t>(tail);
@@ -408,7 +438,10 @@ KernelInodes::RecallOfAll::RecallOfAll(KernelInodes& all) : all_(all) {
 }
 
 KernelInodes::KernelInodes(const Clock& clock, Duration conflict_time, InodeId root, KernelPages pages)
-    : clock_(clock), conflict_time_(conflict_time), pages_(pages) {
+    : clock_(clock),
+      conflict_time_(conflict_time),
+      pages_(pages),
+      busy_trees_([this](InodeId directory) { return parent_of(directory); }) {
   set_root(root);
 }
 
@@ -426,6 +459,11 @@ void KernelInodes::set_root(InodeId root) {
 KernelInode& KernelInodes::find_or_add(InodeId inode) {
   if (KernelInode* known = find(inode)) return *known;
   return *inodes_.emplace(inode, std::make_unique<KernelInode>(*this, inode)).first->second;
+}
+
+InodeId KernelInodes::parent_of(InodeId directory) {
+  const KernelInode* known = find(directory);
+  return known != nullptr && known != root_ ? known->parent_ : InodeId();
 }
 
 InodeRef KernelInodes::get(InodeId inode) {
@@ -488,7 +526,10 @@ void KernelInode::forgotten() {
   owners_ = {};
   pages_ = 0;
   mapping_handles_ = 0;
-  if (DirectoryNames* names = all_.names_in(parent_)) names->erase(name_, id_);
+  if (DirectoryNames* names = all_.names_in(parent_)) {
+    names->erase(name_, id_);
+    names->forgotten(id_);
+  }
   for (const Place& place : earlier_names())
     remove_place(place.directory, place.name);
   parent_ = {};
@@ -552,6 +593,8 @@ void KernelInodes::renamed(const KernelInode::Place& from, const KernelInode::Pl
     inode.set_place(place.directory, place.name);
     if (DirectoryNames* names = names_in(place.directory)) names->extend(place.name, timeout);
   };
+  if (DirectoryNames* names = exchanged ? nullptr : names_in(from.directory))
+    names->leaves(from.name, clock_.now() + KernelInode::kTakenWithin);
   if (moved) moved->remove_place(from.directory, from.name);
   if (other && exchanged) other->remove_place(to.directory, to.name);
   // A replaced file keeps its latest name, for traces.
@@ -563,7 +606,7 @@ void KernelInodes::renamed(const KernelInode::Place& from, const KernelInode::Pl
 // Removes the names that only name_may_move() has added.
 void KernelInodes::rename_ended(const KernelInode::Place& from, const KernelInode::Place& to) {
   for (const KernelInode::Place* place : {&from, &to}) {
-    if (DirectoryNames* names = names_in(place->directory)) names->erase(place->name, InodeId());
+    if (DirectoryNames* names = names_in(place->directory)) names->rename_ended(place->name);
   }
 }
 

@@ -26,6 +26,7 @@
 #include "common/proto/messages.h"
 #include "common/runtime/clock.h"
 #include "fs/client/state/state_memory.h"
+#include "fs/fuse/caches/busy_trees.h"
 #include "fs/fuse/caches/directory_names.h"
 #include "fs/fuse/caches/kernel_pages.h"
 #include "fs/fuse/caches/page_traffic.h"
@@ -162,26 +163,31 @@ class KernelInode {
   std::vector<Place> places() const;
   // Until when the kernel may use names of the inode that places() lacks.
   TimePoint unlisted_until() const { return unlisted_until_; }
+  // Whether a name of the inode may have a timeout that only the inode's own lease covers.
+  bool covers_a_name() const;
   InodeId parent() const { return parent_; }  // its directory
   const std::string& name() const { return name_; }
   bool has_several_names() const { return several_names_; }
 
   // ---------------------------------------------------------------- names in a directory
 
-  // How long the kernel may use a name that is sent now: at most `allowed`. 0 while others change names here, and for a
-  // while after that, so that their next change has nothing to invalidate.
+  // How long the kernel may use a name that is sent now: at most `allowed`. 0 while others change names here or in the
+  // tree around (BusyTrees), and for a while after that, so that their next change has nothing to invalidate.
   Duration name_time(Duration allowed) const;
-  // Records the timeout of a name that is sent now. `renews`: see NameTimeout::renewed.
+  // Another mount is about to change this name.
+  void name_recalled(std::string_view name);
+  // Records that a name is sent now with this timeout, which may be 0. `renews`: see NameTimeout::renewed.
   void name_timed(std::string_view name, Duration time, bool renews);
   void name_expired(std::string_view name, const NameTimeout& seen) { directory().names.expired(name, seen); }
   // An unknown thread has looked the name up, and may be about to rename it (RenameRaces).
   void name_used(std::string_view name);
   // The kernel drops a name that this mount has unlinked.
-  void name_unlinked(std::string_view name) { directory().names.erase(name, names().inode_of(name)); }
+  void name_unlinked(std::string_view name);
   const DirectoryNames& names() const;
-  // The kernel is about to move a name, which keeps its timeout. Call it before a rename is sent, and when it has
-  // ended.
-  void name_may_move(std::string_view name, KernelInode& to, std::string_view new_name) const;
+  // The kernel is about to move a name, which keeps its timeout (MovedName). `covering`: the inode whose lease covers
+  // the new name; null for the lease of `to`.
+  void name_may_move(std::string_view name, KernelInode& to, std::string_view new_name,
+                     KernelInode* covering = nullptr) const;
   // A name changes, on this mount or on another one.
   void names_change();
   bool names_changed_since(Moment moment) const;
@@ -255,6 +261,8 @@ class KernelInode {
     bool may_be_lost = false;
     ErrorCode lookup_error{};
     TimePoint lookup_error_until{};
+    TimePoint in_use_until{};  // programs here have asked for names shortly before
+    TimePoint collided_until{};
     uint64_t looked_up = 0;
     Moment names_changed = 0;
     uint32_t changes = 0;  // own ones that are under way
@@ -307,6 +315,7 @@ class KernelInode {
   InodeId parent_;
   std::string name_;
   TimePoint unlisted_until_{};
+  TimePoint covers_name_until_{};
   std::unique_ptr<std::vector<Place>> earlier_names_;  // few files have any
   std::unique_ptr<Directory> directory_;
   std::unique_ptr<Others> others_;
@@ -349,7 +358,10 @@ class InodeRecall {
 // A change of names in a directory by this mount, not yet answered. The kernel locks the directory until then.
 class OwnChange {
  public:
-  explicit OwnChange(InodeRef directory) : directory_(std::move(directory)) { ++directory_->directory().changes; }
+  explicit OwnChange(InodeRef directory) : directory_(std::move(directory)) {
+    ++directory_->directory().changes;
+    directory_->directory_->names.change_begins();
+  }
   OwnChange(const OwnChange&) = delete;
   OwnChange& operator=(const OwnChange&) = delete;
   ~OwnChange() { --directory_->directory_->changes; }
@@ -427,6 +439,7 @@ class KernelInodes {
   enum class LongNames : uint8_t { kNowhere, kInSnapshots, kEverywhere };
 
   KernelInode& find_or_add(InodeId inode);
+  InodeId parent_of(InodeId directory);
   KernelInode* find(const KernelInode::Place& place);
   // Null if the kernel has no names there.
   DirectoryNames* names_in(InodeId directory);
@@ -450,6 +463,7 @@ class KernelInodes {
   boost::intrusive::list<KernelInode, boost::intrusive::member_hook<KernelInode, KernelInode::Use, &KernelInode::use_>>
       uses_;
   std::deque<std::pair<TimePoint, InodeId>> noted_;  // which inodes have Others, and until when
+  BusyTrees busy_trees_;
   LastChanges attributes_changed_{};
 };
 

@@ -54,7 +54,8 @@ Task<void> NameRecalls::expire_names_of(InodeRef inode) {
       InodeRef directory = inodes_.get(place.directory);
       if (clock_.now() >= directory->names().timeout_of(place.name).until) continue;
       any = true;
-      // This stops the timeouts of the other names there for a while, so that `chown -R` waits once per directory.
+      // This stops the timeouts of the other names in the tree for a while, so that `chown -R` seldom waits.
+      directory->name_recalled(place.name);
       const InodeRecall recall(directory, InodeRecall::kNames);
       co_await expire(directory, std::move(place.name));
     }
@@ -68,6 +69,7 @@ Task<void> NameRecalls::expire_everything() {
   if (inodes_.all_names_until() > clock_.now() + KernelInode::kNameTime + KernelInode::kTakenWithin) {
     for (InodeId id : inodes_.all()) {
       InodeRef inode = inodes_.get(id);
+      if (inode->covers_a_name()) co_await expire_names_of(inode);
       if (clock_.now() < inode->names().until()) co_await expire_all_in(std::move(inode));
     }
   } else {

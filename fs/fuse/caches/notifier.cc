@@ -97,6 +97,7 @@ Task<void> Notifier::forget_owner(InodeId id) {
 Task<void> Notifier::forget_name(InodeId id, std::string name) {
   UnderWay counted(*this);
   InodeRef directory = inodes_.get(id);
+  directory->name_recalled(name);
   InodeRecall names(directory, InodeRecall::kNames);
   InodeRecall attributes(directory, InodeRecall::kAttributes);
   co_await drop_attributes(directory);
@@ -108,6 +109,13 @@ Task<void> Notifier::forget_names(InodeId id) {
   InodeRef directory = inodes_.get(id);
   InodeRecall names(directory, InodeRecall::kNames);
   co_await names_.expire_all_in(directory);
+}
+
+Task<void> Notifier::forget_moved_names(InodeId id) {
+  KernelInode* inode = inodes_.find(id);
+  if (inode == nullptr || !inode->covers_a_name()) co_return;
+  const UnderWay counted(*this);
+  co_await names_.expire_names_of(InodeRef(*inode));
 }
 
 Task<void> Notifier::forget_everything() {

@@ -38,6 +38,7 @@ class Notifier final : public KernelCaches {
   Task<void> forget_owner(InodeId inode) override;
   Task<void> forget_name(InodeId directory, std::string name) override;
   Task<void> forget_names(InodeId directory) override;
+  Task<void> forget_moved_names(InodeId id) override;
   Task<void> forget_everything() override;
   void creation_refused(InodeId id) override;
   bool knows(InodeId inode) const override;

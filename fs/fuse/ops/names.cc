@@ -1,10 +1,12 @@
 #include <algorithm>
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <sys/stat.h>
 #include <utility>
 #include <vector>
 
+#include "fs/fuse/caches/moved_name.h"
 #include "fs/fuse/ops/ops.h"
 
 namespace cairn::fuse_ops {
@@ -83,15 +85,6 @@ Remover remover(Mount& mount, const Caller& caller, InodeId directory) {
   by.session = mount.removers.first_session(caller.pid, mount.file_system.session());
   by.thread = caller.pid;
   return by;
-}
-
-// A name that the kernel moves keeps its timeout. Without a lease on the new directory, no recall would end it. Returns
-// until when the answer to the rename must wait.
-TimePoint uncovered_until(Mount& mount, InodeId from, const KernelInode& to, std::string_view new_name) {
-  const TimePoint until = to.names().timeout_of(new_name).with(to.names().unlisted()).until;
-  if (until <= mount.clock.now() || mount.file_system.lease_left(to.id()) > Duration::zero()) return {};
-  const InodeRecall recall(mount.inodes.get(from), InodeRecall::kNames);  // the next names there get no timeouts
-  return until;
 }
 
 }  // namespace
@@ -253,11 +246,10 @@ Task<void> rename(Mount& mount, Reply reply, InodeId parent, std::string name, I
   OwnChange from(mount.inodes.get(parent));
   OwnChange to(mount.inodes.get(new_parent));
   const bool exchanges = (flags & RENAME_EXCHANGE) != 0;
-  const auto names_may_move = [&] {
-    from->name_may_move(name, *to, new_name);
-    if (exchanges) to->name_may_move(new_name, *from, name);
-  };
-  names_may_move();  // a recall of the new name may overtake the masters' answer
+  const MovedName::Place old_place{.directory = *from, .name = name}, new_place{.directory = *to, .name = new_name};
+  const MovedName moved(mount.clock, mount.file_system, mount.inodes, old_place, new_place);
+  std::optional<MovedName> moved_back;
+  if (exchanges) moved_back.emplace(mount.clock, mount.file_system, mount.inodes, new_place, old_place);
   if (mount.throttle.is_on()) {
     if (parent == new_parent) {
       co_await mount.throttle.change(&reply, parent);
@@ -267,10 +259,11 @@ Task<void> rename(Mount& mount, Reply reply, InodeId parent, std::string name, I
   }
   Result<void> renamed = co_await mount.file_system.rename(parent, name, new_parent, new_name, flags,
                                                            remover(mount, caller, new_parent), reply.number());
-  TimePoint until = renamed ? uncovered_until(mount, parent, *to, new_name) : TimePoint();
-  if (renamed && exchanges) until = std::max(until, uncovered_until(mount, new_parent, *from, name));
+  TimePoint until = renamed ? moved.uncovered_until() : TimePoint();
+  if (renamed && moved_back) until = std::max(until, moved_back->uncovered_until());
   if (mount.clock.now() < until) (void)co_await mount.tasks.sleep_until(until);
-  names_may_move();
+  moved.may_move();
+  if (moved_back) moved_back->may_move();
   const KernelInode::Place source{.directory = parent, .name = name}, target{.directory = new_parent, .name = new_name};
   if (renamed) mount.inodes.renamed(source, target, exchanges);
   mount.inodes.rename_ended(source, target);

@@ -7,6 +7,7 @@ cairn_test(fuse_test
     caches/directory_moves_test.cc
     kept_requests_test.cc
     kernel_channel_test.cc
+    caches/busy_trees_test.cc
     caches/kernel_inode_test.cc
     kernel_mount_test.cc
     caches/notifier_test.cc

@@ -244,6 +244,40 @@ TEST_F(KernelInodeTest, AnOwnRenameMovesTheNameWithItsTimeout) {
   EXPECT_EQ(kOther, root.names().inode_of("b"));
 }
 
+TEST_F(KernelInodeTest, TheTargetOfARenameKeepsItsTimeoutIfItsOldInodeIsForgotten) {
+  KernelInode& root = inodes_.root();
+  tell(file(kOther))->named(file(kOther), kRootInode, "b");
+  root.name_timed("a", 100ms, false);
+  root.name_may_move("a", root, "b");
+  inodes_.forget(kOther, 1);
+  EXPECT_EQ(root.names().until(), root.names().timeout_of("b").until);
+  inodes_.rename_ended({kRootInode, "a"}, {kRootInode, "b"});
+  EXPECT_TRUE(root.names().timed(clock_.now()).empty());
+}
+
+TEST_F(KernelInodeTest, ARemovedNameKeepsItsTimeoutUntilTheKernelHasProcessedTheAnswer) {
+  KernelInode& root = inodes_.root();
+  tell(file(kOther))->named(file(kOther), kRootInode, "a");
+  root.name_timed("a", 100ms, false);
+  root.name_unlinked("a");
+  EXPECT_EQ(clock_.now() + KernelInode::kTakenWithin, root.names().timeout_of("a").until);
+  EXPECT_EQ(std::vector<std::string>{"a"}, root.names().timed(clock_.now()));
+  inodes_.forget(kOther, 1);
+  EXPECT_TRUE(root.names().timed(clock_.now()).empty());
+}
+
+TEST_F(KernelInodeTest, ANameThatItsInodeCoversDoesNotNeedTheDirectory) {
+  const InodeRef moved = tell(file(kOther));
+  const InodeRef to = tell(folder(kD));
+  inodes_.root().name_timed("a", 100ms, false);
+  inodes_.root().name_may_move("a", *to, "b", &*moved);
+  EXPECT_TRUE(moved->covers_a_name());
+  EXPECT_GT(to->names().timeout_of("b").until, clock_.now());
+  EXPECT_TRUE(to->names().timed(clock_.now()).empty());
+  clock_.now_ += 300ms;
+  EXPECT_FALSE(moved->covers_a_name());
+}
+
 TEST_F(KernelInodeTest, TheTimeoutOfANameThatNoLongerFitsIsNotLost) {
   InodeRef inode = tell(file(kD));
   inode->named(file(kD, 9), kRootInode, "first");
