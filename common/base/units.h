@@ -17,6 +17,7 @@ inline constexpr uint64_t kExtentGroupBytes = 256 * kKiB;     // extents and che
 inline constexpr uint64_t kMaxPayloadBytes = 4 * kMiB;        // raw data of one RPC
 inline constexpr uint64_t kMaxMessageBytes = 1 * kMiB;        // Cap'n Proto message of one RPC
 inline constexpr uint64_t kMaxFileSizeBytes = uint64_t{1} << 60;
+inline constexpr uint32_t kDomainBytesMax = 255;              // of a mount's domain
 inline constexpr uint32_t kMaxNameBytes = 255;                // NAME_MAX
 inline constexpr uint32_t kMaxSymlinkBytes = 4095;            // PATH_MAX - 1
 inline constexpr uint32_t kMaxLinks = 65000;                  // per file, as in ext4; subdirectories are not limited

@@ -63,6 +63,7 @@ struct SessionStatus {
   unansweredRecalls @8 :UInt64;   # recalls that it has not answered
   restarts @9 :Sessions.MountRestarts $omitDefault;
   certificateExpires @10 :Int64;  # or its CA, if that is earlier; 0: no TLS, or unknown
+  domain @11 :Text $omitDefault;  # its own, or that of the chunkservers on its machine; empty: none
 }
 
 struct ChunkHealth {

@@ -11,6 +11,13 @@ using Types.omitDefault;
 using Types.optional;
 $Cxx.namespace("cairn::wire");
 
+struct MountPlace {
+  # Where a client runs, so that the leader can tell it which copies are near.
+
+  machine @0 :Text;               # as RegisterServerRequest.bootId; empty: a client up to 0.5.0
+  domain @1 :Text;                # empty: that of the chunkservers on its machine
+}
+
 struct OpenSessionRequest {
   host @0 :Text;
   mountpoint @1 :Text;            # empty for commands
@@ -20,6 +27,7 @@ struct OpenSessionRequest {
   takesOrders @5 :Bool;           # it sends TakeOrderRequest, and uses escrow
   readsParts @6 :Bool;            # it can read coded chunks
   limitsRates @7 :Bool;           # it enforces rate limits
+  place @8 :MountPlace $omitDefault;
 }
 
 struct ActsAs $defined {
@@ -148,6 +156,7 @@ struct RenewSessionRequest {
   writesBack @12 :Bool;           # a recall waits for data, which the chunkservers are taking: allow more time
   limitsRates @13 :Bool;          # as in OpenSessionRequest
   snapshotReads @14 :List(SnapshotRead);  # the most recent ones first
+  place @15 :MountPlace $omitDefault;
 }
 
 struct RenewSessionReply {

@@ -176,6 +176,9 @@ class SimNode final : public World {
   Metrics& metrics() override { return *metrics_; }
   std::unique_ptr<BlockingPool> make_pool(std::string name, size_t threads) override;
   std::string boot_id() override;
+  std::string machine_id() override { return machine_ != nullptr ? machine_->boot_id() : boot_id(); }
+  // Its programs report that node's machine from now on. Faults and links stay separate.
+  void share_machine_of(SimNode& node) { machine_ = &node; }
 
   const std::string& name() const { return name_; }
   MemoryDisk& memory_disk() { return disks_.at(0); }  // the root disk
@@ -245,6 +248,7 @@ class SimNode final : public World {
   std::unique_ptr<Random> random_;          // for the program; a new one for each start
   std::unique_ptr<Random> machine_random_;  // for lost disk data, the clock's start time, and pool delays
   MountedDisks disks_;
+  SimNode* machine_ = nullptr;
   SimLink uplink_;
   SimLink downlink_;
   std::map<uint64_t, Firewall> firewall_ = {{0, Firewall::kOpen}};  // by the caller's index; 0: all others

@@ -90,4 +90,8 @@
       when: inventory_hostname in groups.cairn_clients | default([])
       vars:
         role: client
-        joins: "{{ cairn_mounts | default([]) | map('regex_replace', '^', '--mount=') | batch(1) | list or [[]] }}"
+        mounts: "{{ cairn_mounts | default([]) | map('regex_replace', '^', '--mount=') | batch(1) | list or [[]] }}"
+        # A mount beside a chunkserver gets that one's domain.
+        has_domain: "{{ cairn_domain is defined and inventory_hostname not in groups.cairn_chunkservers | default([]) }}"
+        domain: "{{ ['--domain=' ~ cairn_domain] if has_domain | bool else [] }}"
+        joins: "{{ mounts | product([domain]) | map('flatten') | list }}"

@@ -101,6 +101,10 @@ int mount(const MountArguments& arguments) {
   options.tls_folders = client_tls_folders(*masters);
   const size_t default_tls_folders = options.tls_folders.size();
   options.log_level = log_level_of(arguments.log_level);
+  if (const char* domain = std::getenv("CAIRN_MOUNT_DOMAIN")) {
+    const Result<void> taken = take_mount_option(options, "domain=" + std::string(domain));
+    if (!taken) return complain("mount", taken.error().in("CAIRN_MOUNT_DOMAIN"), kExitUsage);
+  }
   for (const std::string& list : arguments.option_lists) {
     for (const std::string_view option : split_mount_options(list)) {
       Result<void> taken = take_mount_option(options, option);

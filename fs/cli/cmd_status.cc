@@ -118,6 +118,38 @@ void print_verdict(const ClusterStatus& status) {
     print_line("{}{}", in_colour("healthy", Colour::kGood), survival.known ? "" : ", as far as is known");
 }
 
+// Such a domain is usually mistyped.
+void print_unmatched_domains(const StatusReply& status) {
+  const auto first_level = [](std::string_view path) {
+    path.remove_prefix(std::min(path.find_first_not_of("/ "), path.size()));
+    path = path.substr(0, path.find_last_not_of("/ ") + 1);
+    return path.substr(0, path.find('/'));
+  };
+  for (const SessionStatus& session : status.sessions) {
+    const auto matches = [&](const ServerStatus& server) {
+      return first_level(server.domain) == first_level(session.domain);
+    };
+    if (session.domain.empty() || std::ranges::any_of(status.servers, matches)) continue;
+    print_line("{}:{}: no chunkserver is in \"{}\", so no domain is near", session.host, session.mountpoint,
+               first_level(session.domain));
+  }
+}
+
+void print_sessions(const std::vector<SessionStatus>& sessions) {
+  const bool placed = std::ranges::any_of(sessions, [](const SessionStatus& one) { return !one.domain.empty(); });
+  std::vector<std::string> columns{"SESSION", "HOST", "MOUNTPOINT", "OPEN FILES", "PROGRAM"};
+  if (placed) columns.emplace_back("DOMAIN");
+  TextTable table(std::move(columns));
+  for (const SessionStatus& session : sessions) {
+    std::vector<Text> row{to_string(session.session), session.host,
+                          session.mountpoint.empty() ? "-" : session.mountpoint, std::to_string(session.open_files),
+                          session.program};
+    if (placed) row.emplace_back(session.domain);
+    table.add(std::move(row));
+  }
+  table.print();
+}
+
 void print(const StatusReply& status, const SeenGroup& group) {
   print_line("cluster {}, {}, {} files and directories, goal {}\n", status.cluster, status.program, status.inodes,
              status.default_goal.copies());
@@ -154,12 +186,8 @@ void print(const StatusReply& status, const SeenGroup& group) {
     print_line("\n{} sessions ('cairn status --json' lists them)", status.sessions_total);
   } else if (!status.sessions.empty()) {
     print_line("");
-    TextTable sessions({"SESSION", "HOST", "MOUNTPOINT", "OPEN FILES", "PROGRAM"});
-    for (const SessionStatus& session : status.sessions) {
-      sessions.add({to_string(session.session), session.host, session.mountpoint.empty() ? "-" : session.mountpoint,
-                    std::to_string(session.open_files), session.program});
-    }
-    sessions.print();
+    print_sessions(status.sessions);
+    print_unmatched_domains(status);
     for (const SessionStatus& session : status.sessions) {
       const MountRestarts& restarts = session.restarts;
       if (restarts.count == 0) continue;

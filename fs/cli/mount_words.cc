@@ -117,6 +117,18 @@ Result<void> take_selinux_option(MountOptions& mount, std::string_view option) {
   return {};
 }
 
+// Options that decide which copies the mount reads.
+Result<void> take_nearness(ClientOptions& client, std::string_view option) {
+  const std::string_view value = option.substr(option.find('=') + 1);
+  if (option.starts_with("reads=")) {
+    client.reads_near = value == "near";
+    return value == "near" || value == "spread" ? Result<void>() : bad_option(option, "use reads=near or reads=spread");
+  }
+  client.domain = value;
+  if (value.size() <= kDomainBytesMax) return {};
+  return bad_option(option, fmt::format("use at most {} bytes, such as room-1/rack-2", kDomainBytesMax));
+}
+
 // Options for the memory, threads and disk that the mount uses.
 Result<void> take_resource(ClientOptions& client, std::string_view option) {
   if (option.starts_with("read_ahead=")) return take_bytes(client.read_ahead_bytes, option, 0);
@@ -212,6 +224,8 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
     mount.client.host = option.substr(5);
     if (mount.client.host.empty() || mount.client.host.size() > kHostBytesMax)
       return bad_option(option, "use a name of 1 to 253 bytes");
+  } else if (option.starts_with("domain=") || option.starts_with("reads=")) {
+    return take_nearness(mount.client, option);
   } else if (option == "restart" || option == "norestart") {
     mount.restart = option == "restart";
   } else if (option == "acl" || option == "noacl") {

@@ -28,6 +28,7 @@ cairn_library(client
     cache/range_cache.cc
     data/chain_trial.cc
     data/chunk_writer.cc
+    data/near_reads.cc
     data/part_reads.cc
     data/piece_checksums.cc
     data/replica_reader.cc

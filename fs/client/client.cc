@@ -36,7 +36,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       escrow(world, master, leases, gate),
       locks(world, master, leases, options.request_timeout),
       servers(world, Hello{.cluster = {}, .program = options.program}, std::min(options.threads, kLanesMax)),
-      replicas(world, master, servers),
+      replicas(world, master, servers, options.reads_near),
       disk_cache(world, options.disk_cache),
       grants(world, master, servers),
       access_times(world, master, inodes, options),

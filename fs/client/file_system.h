@@ -44,6 +44,8 @@ struct ClientOptions {
   std::string host;        // for `cairn status`
   std::string mountpoint;  // likewise; empty: a command, not a mount
   std::string program;
+  std::string domain;      // empty: that of the chunkservers on this machine
+  bool reads_near = true;  // false: reads rotate over all copies
   bool read_only = false;
   bool no_admin = false;     // commands cannot change settings, quotas or snapshots, even for root
   bool names_local = false;  // change names under an exclusive lease without asking the masters first

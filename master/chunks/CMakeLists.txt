@@ -55,5 +55,5 @@ cairn_library(master_chunks
     writing/recovery_list.cc
     writing/stuck_bumps.cc
     writing/unsharing.cc
-  DEPS cairn::master_core cairn::master_leases cairn::master_placement cairn::master_survival
+  DEPS cairn::master_core cairn::master_leases cairn::master_nearness cairn::master_placement cairn::master_survival
     cairn::rpc cairn::proto cairn::runtime cairn::base)

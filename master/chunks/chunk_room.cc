@@ -17,10 +17,12 @@ Patience patience_of(const ChunkOptions& options) {
 }
 }  // namespace
 
-ChunkRoom::ChunkRoom(MasterCore& core_in, ServerConnections& connections, ChunkOptions options_in)
+ChunkRoom::ChunkRoom(MasterCore& core_in, ServerConnections& connections, Nearness& nearness_in,
+                     ChunkOptions options_in)
     : core(core_in),
       options(options_in),
-      servers(core_in.world(), connections, patience_of(options_in)),
+      nearness(nearness_in),
+      servers(core_in.world(), connections, nearness_in, patience_of(options_in)),
       chunk_log(core_in.world().clock()),
       work(core_in.world().executor()),
       recovered(core_in.world().executor()),

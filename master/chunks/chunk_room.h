@@ -79,7 +79,7 @@ std::vector<std::vector<Item>> in_batches(const std::vector<Item>& items) {
 using ChunkLock = KeyedLocks<ChunkId>::Hold;
 
 struct ChunkRoom {
-  ChunkRoom(MasterCore& core_in, ServerConnections& connections, ChunkOptions options_in);
+  ChunkRoom(MasterCore& core_in, ServerConnections& connections, Nearness& nearness_in, ChunkOptions options_in);
 
   Clock& clock() const { return core.world().clock(); }
   TimePoint now() const { return clock().now(); }
@@ -136,6 +136,7 @@ struct ChunkRoom {
 
   MasterCore& core;
   ChunkOptions options;
+  Nearness& nearness;
   ServerTable servers;
   ChunkLog chunk_log;
   Condition work;           // there may be something to repair or recover

@@ -53,8 +53,8 @@ constexpr Duration kLogPeriod = std::chrono::seconds(60);
 }  // namespace
 
 struct Chunks::Parts {
-  Parts(MasterCore& core, ServerConnections& connections, UnheldFiles& unheld, ChunkOptions options)
-      : room(core, connections, options),
+  Parts(MasterCore& core, ServerConnections& connections, UnheldFiles& unheld, Nearness& nearness, ChunkOptions options)
+      : room(core, connections, nearness, options),
         raises(room),
         handovers(room),
         decoder(room),
@@ -123,9 +123,9 @@ struct Chunks::Parts {
   TaskGroup tasks;
 };
 
-Chunks::Chunks(MasterCore& core, ServerConnections& connections, UnheldFiles& unheld, ChunkOptions options,
-               std::function<std::string()> older_mount)
-    : parts_(std::make_unique<Parts>(core, connections, unheld, options)) {
+Chunks::Chunks(MasterCore& core, ServerConnections& connections, UnheldFiles& unheld, Nearness& nearness,
+               ChunkOptions options, std::function<std::string()> older_mount)
+    : parts_(std::make_unique<Parts>(core, connections, unheld, nearness, options)) {
   parts_->room.older_mount = std::move(older_mount);
 }
 
@@ -237,6 +237,7 @@ Task<Result<DecodeChunkReply>> Chunks::decode(DecodeChunkRequest request) {
 void Chunks::complete(ChunkGrant& grant, SessionId session) {
   for (ReplicaAddress& replica : grant.replicas)
     replica = parts_->room.address_of(replica.server);
+  parts_->room.nearness.order_chain(session, grant.replicas);
   grant.capability =
       parts_->room.sign(grant.chunk, grant.version, session, CapabilityRights::kRead | CapabilityRights::kWrite);
 }
@@ -401,6 +402,7 @@ ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
     set_lineage(location, chunk.chunk, parts.room.core.machine().cluster());
   location.capability = parts.room.sign(chunk.id, chunk.chunk.version, session, CapabilityRights::kRead);
   if (chunk.chunk.is_coded()) location.parts = locate_parts(parts.room, chunk.chunk.parts.value());
+  if (location.parts) parts.room.nearness.mark(session, location.parts->servers);
   // Most blocks of a damaged copy are intact. It is the last resort, unless it could be outdated without the reader
   // noticing.
   const auto is_up = [&parts](ServerId server) { return parts.room.servers.alive(server); };
@@ -414,6 +416,7 @@ ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
     bool good = replica_verified(chunk.chunk, replica, *server) && parts.room.servers.alive(replica.server);
     (good ? location.replicas : doubtful).push_back(parts.room.address_of(replica.server));
   }
+  parts.room.nearness.mark(session, location.replicas);
   std::ranges::move(doubtful, std::back_inserter(location.replicas));
   // Without a sequence number, a reader cannot recognize an outdated replica. So it gets no server that is down or has
   // just returned, unless there are no others.

@@ -24,10 +24,10 @@ namespace cairn {
 class NewestOpen;
 class Chunks {
  public:
-  // `unheld` knows since when each file has had no exclusive lease. It must outlive this object.
+  // `unheld` knows since when each file has had no exclusive lease. It and `nearness` must outlive this object.
   // `older_mount`: see ChunkRoom.
-  Chunks(MasterCore& core, ServerConnections& connections, UnheldFiles& unheld, ChunkOptions options,
-         std::function<std::string()> older_mount);
+  Chunks(MasterCore& core, ServerConnections& connections, UnheldFiles& unheld, Nearness& nearness,
+         ChunkOptions options, std::function<std::string()> older_mount);
   ~Chunks();
   // Call this once, when the term begins. Starts repair, recovery, deletion, sealing of idle chunks and key rotation.
   void start();
@@ -49,7 +49,8 @@ class Chunks {
   bool keeps_waiting(SessionId session) const;
   // See Decodings.
   Task<Result<DecodeChunkReply>> decode(DecodeChunkRequest request);
-  // Adds addresses and a capability to a chunk that the state machine has granted to this session or opened for it.
+  // Adds addresses and a capability to a chunk that the state machine has granted to this session or opened for it, and
+  // orders its chain.
   void complete(ChunkGrant& grant, SessionId session);
   // Opens the chunk at (inode, index) for this session to write. kNotFound if there is none.
   Task<Result<OpenChunkReply>> open_for_writing(OpenChunkRequest request);

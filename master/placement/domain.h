@@ -2,6 +2,7 @@
 // share a level or a machine may fail together. A plain value.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -25,6 +26,7 @@ class Domain {
     while (!places_.empty() && places_.size() < depth)
       places_.push_back(places_.back());
   }
+  void shorten_to(size_t depth) { places_.resize(std::min(depth, places_.size())); }
   // The server's domain is unknown: it may be in any domain of `depth` levels.
   void may_be_anywhere(uint32_t depth) { anywhere_ = depth; }
   bool is_anywhere() const { return anywhere_ > 0; }

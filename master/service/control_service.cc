@@ -17,7 +17,7 @@ constexpr Duration kBeforeLookingAgain = std::chrono::milliseconds(300);
 constexpr uint32_t kInfoChunksMax = 4096;
 // Limits the sessions in one answer. Its other parts need space, too: a thousand chunkservers take 250 KB.
 constexpr size_t kSessionsBytesMax = kMaxMessageBytes / 2;
-constexpr size_t kSessionBytes = 128;  // without its strings
+constexpr size_t kSessionBytes = 144;  // without its strings
 }  // namespace
 
 ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept& kept, Sessions& sessions, Trees& trees,
@@ -182,7 +182,8 @@ void ControlService::add_sessions(StatusReply& reply, const StatusRequest& reque
     session.program = entry.session.program;
     session.restarts = sessions_.restarts().of(entry.id);
     if (!session.restarts.program.empty()) session.program = session.restarts.program;
-    bytes += session.restarts.reason.size() + 2 * session.restarts.program.size();
+    session.domain = sessions_.domain_of(entry.id);
+    bytes += session.restarts.reason.size() + 2 * session.restarts.program.size() + session.domain.size();
     session.idle_ms = reply.log_time_ms - std::min(reply.log_time_ms, entry.session.renewed_ms);
     session.open_files = open_files_.count(entry.id);
     session.shared_leases = leases_.shared_of(entry.id);

@@ -17,7 +17,8 @@ struct Leadership::Leader {
   Leader(Leadership& owner, MasterCore& core, const MasterSettings& settings)
       : kept(core, {.leases_max = settings.leases_max}),
         sessions(core, kept),
-        chunks(core, owner.connections_, kept.unheld, settings.chunks, [this] { return sessions.older_mount(); }),
+        chunks(core, owner.connections_, kept.unheld, kept.nearness, settings.chunks,
+               [this] { return sessions.older_mount(); }),
         trees(core, kept, sessions, chunks),
         rights(core, kept.leases, kept.open_files),
         events(core, [this] { return chunks.overview().servers(); }),

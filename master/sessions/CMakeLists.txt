@@ -10,4 +10,5 @@ cairn_library(master_sessions
     sessions.cc
     tree_scope.cc
     writers.cc
-  DEPS cairn::master_activity cairn::master_core cairn::master_leases cairn::locks cairn::proto cairn::runtime cairn::base)
+  DEPS cairn::master_activity cairn::master_core cairn::master_leases cairn::master_nearness cairn::locks
+    cairn::proto cairn::runtime cairn::base)

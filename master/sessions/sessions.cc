@@ -106,6 +106,7 @@ void Sessions::forget(SessionId session, bool by_itself) {
   kept_.open_files.end_session(session);
   kept_.recalls.session_ended(session, by_itself);
   kept_.locks.session_ended(session);
+  kept_.nearness.forget_session(session);
   owners_.erase(session);
   lending_.erase(session);
   ordered_.erase(session);
@@ -266,6 +267,7 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
   ordered_[reply->session] = request.takes_orders;
   if (!request.reads_parts && may_hold(reply->session)) older_mounts_.insert(reply->session);
   if (!request.limits_rates) ignoring_rates_.insert(reply->session);
+  kept_.nearness.set_session(reply->session, request.place);
   reply->term = core_.term();
   reply->duration_ms = kept_.recalls.grant_time(reply->session);
   reply->now = core_.world().clock().wall().ns;
@@ -280,6 +282,7 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
 Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   Result<void> known = check(request.session);
   if (!known) co_return known.error();
+  kept_.nearness.set_session(request.session, request.place);
   // A client that knows this term reports in this request what it holds, which may be nothing.
   bool claims = unclaimed_.contains(request.session) && request.known_term == core_.term();
   // Do this before waiting: files that the client closes in the meantime must be closed after it.

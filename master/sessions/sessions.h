@@ -22,6 +22,7 @@
 #include "master/leases/lease_table.h"
 #include "master/leases/open_files.h"
 #include "master/leases/unheld_files.h"
+#include "master/nearness/nearness.h"
 #include "master/sessions/lock_requests.h"
 #include "master/sessions/name_turns.h"
 #include "master/sessions/recalls.h"
@@ -53,6 +54,7 @@ class Sessions {
     LeaseTable& leases;
     OpenFiles& open_files;
     UnheldFiles unheld;
+    Nearness nearness;
     DirectoryOffers offers;
     NameTurns turns;
     Recalls recalls;
@@ -125,6 +127,7 @@ class Sessions {
   void on_stalled(std::function<void()> callback) { stalled_ = std::move(callback); }
 
   const RestartReports& restarts() const { return restarts_; }
+  std::string domain_of(SessionId session) const { return kept_.nearness.domain_of(session); }
   ActivityBoard& activity() { return activity_; }
 
   uint64_t now_ms() const;

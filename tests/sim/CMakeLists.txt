@@ -72,6 +72,7 @@ cairn_test(sim_test
     lost_replicas_test.cc
     lost_session_test.cc
     many_chunks_test.cc
+    near_reads_test.cc
     old_disk_test.cc
     one_open_file_test.cc
     open_files_test.cc

@@ -193,6 +193,7 @@ void SimCluster::start_server(size_t i) {
     settings.masters.push_back(to_string(address));
   if (!settings.store.open_kv) settings.store.open_kv = open_memory_store;
   settings.program = "cairn-chunkserver";
+  if (i < options_.domains.size()) settings.domain = options_.domains[i];
   servers_[i]->start([settings](World& world) { return std::make_shared<ServerProgram>(world, settings); });
 }
 

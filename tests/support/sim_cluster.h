@@ -48,6 +48,7 @@ struct SimClusterOptions {
   // size with zeros would take most of a short simulation's time.
   MasterSettings master = {.log_segment_bytes = kMiB};
   ChunkServerSettings server;  // directories, address and stores are filled in
+  std::vector<std::string> domains;  // of the first chunkservers
   ClientOptions client;
   // Each mount has an additional node for its machine's kernel and applications, with the same clock. The test starts
   // them.

@@ -48,6 +48,7 @@ cairn_system_test(fsck_test fsck_test.py LABELS ci NEEDS damage_dump)
 cairn_system_test(mount_memory_test mount_memory_test.py LABELS ci)
 cairn_system_test(dead_mount_test dead_mount_test.py LABELS ci)
 # The cache on a mount's local disk, `cairn warm`, and the number of I/O threads.
+cairn_system_test(near_reads_test near_reads_test.py LABELS ci)
 cairn_system_test(disk_cache_test disk_cache_test.py LABELS ci)
 cairn_system_test(disk_cache_long_test disk_cache_test.py LABELS long
   ARGS older_metadata_does_not_bring_back_cached_data)

@@ -78,6 +78,7 @@ boost::json::array sessions_json(const StatusReply& status) {
     sessions.push_back({{"session", session.session.value},
                         {"host", session.host},
                         {"mountpoint", session.mountpoint},
+                        {"domain", session.domain},
                         {"program", session.program},
                         {"idle_ms", session.idle_ms},
                         {"open_files", session.open_files},

@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base/shell_word.h"
 #include "common/http/http_client.h"
 #include "common/runtime/boot_clock.h"
 #include "common/runtime/data_place.h"
@@ -467,20 +468,26 @@ Result<std::string> Join::as_client() {
   if (!before) return before.error();
   const bool mounts = !options_.mountpoint.empty();
   const bool has_masters = ("\n" + *before).contains("\nCAIRN_MASTERS=");
-  const std::string text = with_mount_masters(*before, addresses_in(to_text(masters_)));
+  Result<std::string> text = *before;
+  if (install_ || !has_masters) text = with_mount_masters(*before, addresses_in(to_text(masters_)));
+  if (!options_.domain.empty()) text = with_mount_domain(*text, options_.domain);
+  if (!text) return text.error();
   Result<void> done;
   for (const char* role : {"master", "chunkserver"}) {
     const Result<ConfigFile> server = load_config(role);
     if (done && mounts && server) done = check_hides_no_data(options_.mountpoint, *server);
   }
-  if (done && mounts && text != *before && (install_ || !has_masters)) {
+  if (done && mounts && *text != *before) {
     changed_ = true;
-    done = write_file(path, text, 0644, true);
+    done = write_file(path, *text, 0644, true);
   }
   if (done) done = install_certificate();
   if (done && mounts) done = start(SystemdUnit(mount_unit(options_.mountpoint)), path);
   if (!done) return done.error();
-  if (!mounts) return "done; mount the cluster with 'cairn mount " + to_text(masters_) + " DIRECTORY'";
+  if (!mounts) {
+    const std::string option = options_.domain.empty() ? "" : " -o " + shell_word("domain=" + options_.domain);
+    return "done; mount the cluster with 'cairn mount " + to_text(masters_) + " DIRECTORY" + option + "'";
+  }
   // The unit also mounts if no master answers.
   struct statvfs space{};
   if (::statvfs(options_.mountpoint.c_str(), &space) != 0)

@@ -14,7 +14,7 @@ namespace cairn {
 // On a machine that has joined before, empty options keep their value.
 struct JoinOptions {
   std::string address;              // of a server: HOST or HOST:PORT; empty: found automatically
-  std::string domain;               // of a chunkserver
+  std::string domain;               // of a chunkserver or a client
   std::vector<std::string> disks;   // of a chunkserver: DIRECTORY or DIRECTORY=LABEL
   std::vector<std::string> labels;  // of a chunkserver
   std::string index;                // of a chunkserver: a mounted disk for store.index

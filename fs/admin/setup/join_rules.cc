@@ -4,7 +4,10 @@
 #include <filesystem>
 #include <fmt/format.h>
 #include <optional>
+#include <utility>
 
+#include "common/base/printable.h"
+#include "common/base/units.h"
 #include "common/runtime/data_place.h"
 #include "common/tls/certificate.h"
 #include "common/tls/credentials.h"
@@ -14,6 +17,14 @@
 namespace cairn {
 
 namespace {
+
+// Returns the beginning and the length of a variable's last value in mount.conf. `lines` must begin with a newline.
+std::pair<size_t, size_t> find_or_add_value(std::string& lines, std::string_view variable) {
+  const std::string key = fmt::format("\n{}=", variable);
+  if (!lines.contains(key)) lines += (lines.ends_with('\n') ? key.substr(1) : key) + "\n";
+  const size_t begin = lines.rfind(key) + key.size();
+  return {begin, std::min(lines.find('\n', begin), lines.size()) - begin};
+}
 
 // The certificate of a role in this directory, if a program could use it now.
 std::optional<CertificateInfo> working_certificate(const std::string& folder, PeerRole role, WallTime now) {
@@ -200,15 +211,24 @@ Result<void> check_hides_no_data(const std::string& mountpoint, const ConfigFile
 }
 
 std::string with_mount_masters(const std::string& text, const std::vector<std::string>& masters) {
-  constexpr std::string_view kKey = "\nCAIRN_MASTERS=";
   std::string lines = "\n" + text;
-  if (!lines.contains(kKey)) lines += fmt::format("{}\n", lines.ends_with('\n') ? kKey.substr(1) : kKey);
-  const size_t begin = lines.rfind(kKey) + kKey.size();
-  const size_t length = std::min(lines.find('\n', begin), lines.size()) - begin;
+  const auto [begin, length] = find_or_add_value(lines, "CAIRN_MASTERS");
   const std::vector<std::string> known = addresses_in(lines.substr(begin, length));
   const std::vector<std::string> all = united(known, masters);
   if (all != known) lines.replace(begin, length, fmt::format("{}", fmt::join(all, ",")));
   return lines.substr(1);
+}
+
+Result<std::string> with_mount_domain(const std::string& text, const std::string& domain) {
+  if (domain.size() > kDomainBytesMax || domain.find_first_of("\"'\\") != std::string::npos ||
+      printable(domain) != domain) {
+    return Error(ErrorCode::kInvalid,
+                 fmt::format("--domain {}: a client's domain has up to {} bytes, and no quotes or backslashes",
+                             printable(domain), kDomainBytesMax));
+  }
+  std::string lines = "\n" + text;
+  const auto [begin, length] = find_or_add_value(lines, "CAIRN_MOUNT_DOMAIN");
+  return lines.replace(begin, length, domain).substr(1);
 }
 
 }  // namespace cairn

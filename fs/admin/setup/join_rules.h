@@ -55,5 +55,7 @@ Result<void> check_changes(const ConfigFile& config, const std::string& unit, bo
 Result<void> check_hides_no_data(const std::string& mountpoint, const ConfigFile& server);
 // The text of mount.conf with these masters added to CAIRN_MASTERS. Its other lines stay.
 std::string with_mount_masters(const std::string& text, const std::vector<std::string>& masters);
+// Likewise, with this CAIRN_MOUNT_DOMAIN. kInvalid if systemd would read the domain differently.
+Result<std::string> with_mount_domain(const std::string& text, const std::string& domain);
 
 }  // namespace cairn

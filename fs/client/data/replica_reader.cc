@@ -26,7 +26,26 @@ ChunkSource source_of(const ChunkPlace& place) {
   return {.capability = place.capability, .chunk = place.chunk, .version = place.version, .parts = *place.parts};
 }
 
+Counter& read_bytes(World& world, const char* from) {
+  return world.metrics().counter("cairn_client_read_bytes_total", "bytes read from chunkservers, by their nearness",
+                                 {{"from", from}});
+}
+
 }  // namespace
+
+ReplicaReader::ReplicaReader(World& world, ChunkMaster& master, ServerPool& servers, bool prefers_near)
+    : world_(world),
+      master_(master),
+      servers_(servers),
+      prefers_near_(prefers_near),
+      from_machine_(read_bytes(world, "machine")),
+      from_domain_(read_bytes(world, "domain")),
+      from_elsewhere_(read_bytes(world, "elsewhere")) {}
+
+void ReplicaReader::count_read(const ReplicaAddress& server, uint64_t bytes) {
+  Counter& other_machine = server.nearness > 0 ? from_domain_ : from_elsewhere_;
+  (server.own_machine ? from_machine_ : other_machine).add(static_cast<double>(bytes));
+}
 
 Result<Payload> ReplicaReader::take_answer(Answer<ChunkReadReply>& answer, uint32_t offset, uint32_t size,
                                            uint32_t limit) {
@@ -66,7 +85,9 @@ Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place,
     return hurries ? servers_.is_worth_waiting_for(replica.address, asked) : servers_.is_busy(replica.address);
   });
   options.overtime = &overtime;
+  const uint64_t in_flight_bytes = in_flight_bytes_ += size;
   auto answer = co_await typed_call(servers_.client(replica.address), std::move(request), options);
+  in_flight_bytes_ -= size;
   ticket.end(answer.has_value(), servers_.latency(replica.address));
   if (!answer) {
     ErrorCode code = answer.code();
@@ -81,6 +102,12 @@ Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place,
   }
   servers_.note_success(replica);
   servers_.note_read(replica.address, asked, size);
+  const TimePoint now = world_.clock().now();
+  // A short answer is fast on any server.
+  if (!place.parts && answer->reply.length >= size)
+    near_.answered(place.replicas, replica, {.bytes = size, .in_flight_bytes = in_flight_bytes, .took = now - asked},
+                   now);
+  count_read(replica, answer->reply.length);
   Result<Payload> data = take_answer(*answer, offset, size, place.limit);
   if (data.failed_with(ErrorCode::kCorrupt)) co_await report_bad(place.chunk, place.version, replica.server);
   if (!data) co_return data.error().in("chunk " + to_string(place.chunk) + " from " + replica.address);
@@ -115,6 +142,7 @@ Task<Result<void>> ReplicaReader::read_decoded(ReplicaAddress decoder, ChunkPlac
     servers_.note_failure(decoder, asked);
   Result<Payload> data = answer ? take_answer(*answer, offset, size, place.limit) : answer.error();
   if (!data) co_return data.error().in("decoding " + to_string(place.chunk) + " on " + decoder.address);
+  count_read(decoder, answer->reply.length);
   *out = std::move(*data);
   co_return Result<void>();
 }

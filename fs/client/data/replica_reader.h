@@ -29,12 +29,11 @@ enum class ReadKind : uint8_t {
 
 class ReplicaReader {
  public:
-  ReplicaReader(World& world, ChunkMaster& master, ServerPool& servers)
-      : world_(world), master_(master), servers_(servers) {}
+  ReplicaReader(World& world, ChunkMaster& master, ServerPool& servers, bool prefers_near);
 
   // Chooses the replicas for the calls below. For the arguments, see ReplicaRound.
-  ReplicaRound begin_round(const ChunkPlace& place, uint64_t reader, bool first) const {
-    return {servers_, place, reader, first};
+  ReplicaRound begin_round(const ChunkPlace& place, uint64_t reader, bool first) {
+    return {servers_, place, reader, first, prefers_near_ ? &near_ : nullptr, world_.clock().now()};
   }
 
   // Reads [offset, offset + size) of the chunk from one replica. Bytes past the end of its data are zeros. kCorrupt: a
@@ -60,10 +59,17 @@ class ReplicaReader {
   static Result<Payload> take_answer(Answer<ChunkReadReply>& answer, uint32_t offset, uint32_t size, uint32_t limit);
   Task<Result<Answer<ChunkMapReply>>> ask_map(const ReplicaAddress& replica, const ChunkPlace& place,
                                               RpcClient::CallOptions options);
+  void count_read(const ReplicaAddress& server, uint64_t bytes);
 
   World& world_;
   ChunkMaster& master_;
   ServerPool& servers_;
+  const bool prefers_near_;
+  NearReads near_;
+  uint64_t in_flight_bytes_ = 0;
+  Counter& from_machine_;
+  Counter& from_domain_;
+  Counter& from_elsewhere_;
 };
 
 }  // namespace cairn

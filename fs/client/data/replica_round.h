@@ -13,6 +13,7 @@
 
 #include "common/base/result.h"
 #include "common/proto/messages.h"
+#include "fs/client/data/near_reads.h"
 #include "fs/client/data/server_pool.h"
 
 namespace cairn {
@@ -38,7 +39,9 @@ class ReplicaRound {
  public:
   // `reader`: a number that differs between mounts. `first`: the read has not failed before. Such a round ends early,
   // because a new ChunkPlace is more likely to help.
-  ReplicaRound(const ServerPool& servers, const ChunkPlace& place, uint64_t reader, bool first);
+  // `near`: null if nearness does not count.
+  ReplicaRound(const ServerPool& servers, const ChunkPlace& place, uint64_t reader, bool first,
+               NearReads* near = nullptr, TimePoint now = {});
 
   // Null: the round is over. The result is valid as long as this object.
   const ReplicaAddress* next();
@@ -47,6 +50,8 @@ class ReplicaRound {
   const std::optional<Error>& error() const { return error_; }
 
  private:
+  void put_nearest_first(NearReads& near, uint64_t turn, TimePoint now);
+
   const ServerPool& servers_;
   const bool first_;
   const bool coded_;

@@ -147,7 +147,8 @@ Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
                                .lends_directories = true,
                                .takes_orders = true,
                                .reads_parts = true,
-                               .limits_rates = true};
+                               .limits_rates = true,
+                               .place = {.machine = world_.machine_id(), .domain = options_.domain}};
     auto reply = co_await masters_.ask_once(std::move(request), deadline);
     if (reply) {
       session_ = reply->session;
@@ -392,7 +393,8 @@ Task<void> MasterLink::renew_once() {
                               .restarts = options_.restarts,
                               .reads_parts = true,
                               .writes_back = writes_back_ && writes_back_(),
-                              .limits_rates = true};
+                              .limits_rates = true,
+                              .place = {.machine = world_.machine_id(), .domain = options_.domain}};
   if (request.restarts.count > 0)
     request.restarts.ago_ms += static_cast<uint64_t>((world_.clock().now() - started_) / std::chrono::milliseconds(1));
   if (const auto activity = activity_.lock()) request.load = activity->load();

@@ -11,10 +11,10 @@ const fileOf = (lock) => lock.path || `inode ${lock.inode}`;
 const holderOf = (lock) => `${lock.program ? `${lock.program}, ` : ""}pid ${lock.pid} on ${placeOf(lock)}`;
 
 function mountTable({ sessions }) {
-  const mounts = sessions.filter((one) => one.mountpoint && `${placeOf(one)} ${one.program}`.includes(filter));
+  const mounts = sessions.filter((one) => one.mountpoint && `${placeOf(one)} ${one.program} ${one.domain}`.includes(filter));
   mounts.sort((a, b) => b.unanswered_recalls - a.unanswered_recalls || placeOf(a).localeCompare(placeOf(b), "en", { numeric: true }));
   return [table([
-    ["Mount", placeOf, "name"],
+    ["Mount", (one) => [placeOf(one), one.domain && h("small", {}, one.domain)], "name"],
     ["Version", (one) => one.program.split(" ").pop()],
     ["Last heard", (one) => `${duration(one.idle_ms)} ago`, "number"],
     ["Open files", (one) => count(one.open_files), "number"],

@@ -153,6 +153,7 @@ Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
   room_.servers.note_heartbeat(*server);
   if (was_silent && !server->unreachable) came_();
   server->space = room_.servers.share_of(request.server, request.space);
+  room_.nearness.set_disks(request.server, request.space.disks);
   if (server->freed.reported(request.space)) {
     room_.need.freed(room_.now());
     room_.full.freed(request.server, room_.now());

@@ -43,8 +43,8 @@ bool uses_several_disks(const SpaceReport& space) {
 }
 }  // namespace
 
-ServerTable::ServerTable(World& world, ServerConnections& connections, Patience patience)
-    : world_(world), connections_(connections), patience_(patience) {}
+ServerTable::ServerTable(World& world, ServerConnections& connections, Nearness& nearness, Patience patience)
+    : world_(world), connections_(connections), nearness_(nearness), patience_(patience) {}
 
 void ServerTable::registered(const RegisterServerRequest& request) {
   LiveServer& server = servers_[request.server];
@@ -53,6 +53,8 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   server.domain = request.domain;
   const Domain before = std::exchange(server.place, Domain(request.domain, request.boot_id));
   if (server.place.machine() != before.machine()) server.booted = world_.clock().now();
+  nearness_.set_server(request.server, request.domain, request.boot_id);
+  nearness_.set_disks(request.server, request.space.disks);
   server.labels = request.labels;
   server.formerly = request.formerly;
   server.program = request.program;
@@ -88,6 +90,7 @@ void ServerTable::expect(ServerId id, const ServerRecord& record) {
   server.host = record.host;
   server.domain = record.domain;
   server.place = Domain(record.domain, record.boot_id);
+  nearness_.set_server(id, record.domain, record.boot_id);
   // It is down from the beginning, and dead only after its full time.
   server.heard = world_.clock().now() - patience_.silent_after;
   server.only_old_connection = connections_.knows(id);
@@ -108,6 +111,7 @@ void ServerTable::forget(ServerId server) {
   auto found = servers_.find(server);
   if (found == servers_.end()) return;
   servers_.erase(found);
+  nearness_.forget_server(server);
   filesystems_.forget(server);
 }
 

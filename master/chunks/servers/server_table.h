@@ -20,6 +20,7 @@
 #include "master/chunks/space/freed_space.h"
 #include "master/chunks/space/shared_filesystems.h"
 #include "master/namespace/records.h"
+#include "master/nearness/nearness.h"
 #include "master/placement/cluster_view.h"
 #include "master/placement/server_lottery.h"
 
@@ -67,7 +68,8 @@ struct Patience {
 
 class ServerTable {
  public:
-  ServerTable(World& world, ServerConnections& connections, Patience patience);
+  // Keeps the servers' places in `nearness` up to date.
+  ServerTable(World& world, ServerConnections& connections, Nearness& nearness, Patience patience);
 
   // The server has registered. It is known from now on, and alive unless it is unreachable.
   void registered(const RegisterServerRequest& request);
@@ -129,6 +131,7 @@ class ServerTable {
  private:
   World& world_;
   ServerConnections& connections_;
+  Nearness& nearness_;
   Patience patience_;
   bool cut_off_ = false;
   std::vector<std::string> labels_;

@@ -464,6 +464,7 @@ Task<Result<OpenChunkReply>> Raises::open_reply(ChunkId chunk, SessionId session
                        .sequence = raised.sequence};
   for (ServerId server : raised.replicas)
     reply.grant.replicas.push_back(room_.address_of(server));
+  room_.nearness.order_chain(session, reply.grant.replicas);
   reply.grant.capability =
       room_.sign(chunk, raised.version, session, CapabilityRights::kRead | CapabilityRights::kWrite);
   co_return reply;

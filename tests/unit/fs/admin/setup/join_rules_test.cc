@@ -176,6 +176,14 @@ TEST_F(JoinRules, TheOptionsOfMountsStay) {
   EXPECT_EQ(with_mount_masters(text, {"a:1"}), "CAIRN_MASTERS=b:1,a:1\nCAIRN_MOUNT_OPTIONS=ro\n");
 }
 
+TEST_F(JoinRules, AClientsDomainGetsOneLine) {
+  const auto with_room = [](const std::string& text) { return with_mount_domain(text, "room 1").value(); };
+  EXPECT_EQ(with_room("CAIRN_MASTERS=a:1"), "CAIRN_MASTERS=a:1\nCAIRN_MOUNT_DOMAIN=room 1\n");
+  EXPECT_EQ(with_room("CAIRN_MOUNT_DOMAIN=old\nA=b\n"), "CAIRN_MOUNT_DOMAIN=room 1\nA=b\n");
+  for (const char* domain : {"a\nB=c", "a\"b"})
+    EXPECT_TRUE(with_mount_domain("", domain).failed_with(ErrorCode::kInvalid)) << domain;
+}
+
 TEST(TomlEdits, ChangeOneKeyOrFail) {
   EXPECT_EQ(*with_toml_key("# c", "a.x", "1"), "# c\n[a]\nx = 1\n");
   EXPECT_EQ(*with_toml_key("[a]\ny = 2\n\n[b]\nx = 3\n", "a.x", "1"), "[a]\ny = 2\nx = 1\n\n[b]\nx = 3\n");

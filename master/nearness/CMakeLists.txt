@@ -1,0 +1,5 @@
+# Pure code that tells each client which copies are near.
+cairn_library(master_nearness
+  SOURCES
+    nearness.cc
+  DEPS cairn::master_placement cairn::messages)
