@@ -60,6 +60,23 @@ class Priorities(unittest.TestCase):
         self.assertEqual([], chart.of_kind("ResourceQuota") + chart.of_kind("PriorityClass"))
 
 
+class Zones(unittest.TestCase):
+    def test_are_off_by_default(self):
+        chart = Rendered()
+        self.assertEqual("$(NODE)", chart.settings("chunkserver")["chunkserver.domain"])
+        self.assertNotIn("zone", json.dumps(chart.pods))
+
+    def test_only_the_init_containers_of_chunkservers_and_mounts_get_a_token(self):
+        chart = Rendered("--set=zones=true")
+        self.assertNotIn("chunkserver.domain", chart.settings("chunkserver"))
+        for part, need in (("chunkserver", "--required"), ("mount", "--optional")):
+            pod = chart.pods[part]["spec"]
+            self.assertEqual(["cairn-zone", need], pod["initContainers"][0]["command"][:2])
+            self.assertIn("/run/cairn-zone/domain", pod["containers"][0]["command"][2])
+            self.assertFalse(pod["automountServiceAccountToken"])
+            self.assertNotIn("zone-token", json.dumps(pod["containers"]))
+
+
 class Values(unittest.TestCase):
     def test_mistakes_are_refused_by_name(self):
         for value in ("imagePullSecret=x", "cluster.master=x", "storageClass.parameter.goal=2", "mount.option=ro", "controller.resources.request.cpu=1",

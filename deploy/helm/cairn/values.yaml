@@ -7,6 +7,8 @@ imagePullSecrets: []  # such as [{name: my-registry}]
 driver: cairn.csi  # each installation in one Kubernetes cluster needs its own
 kubeletDirectory: /var/lib/kubelet
 clusterDomain: cluster.local
+# true: copies go to different zones, and mounts read from their own. Changing it moves data between the chart's chunkservers.
+zones: false
 
 # An existing Cairn cluster. Leave `masters` and `secret` empty with servers.enabled.
 cluster:

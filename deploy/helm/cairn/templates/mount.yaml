@@ -10,6 +10,7 @@
 {{- end }}
 {{- end }}
 {{- range $part := list "mount" "hold" }}
+{{- $zoned := and $.Values.zones (eq $part "mount") }}
 ---
 apiVersion: apps/v1
 kind: DaemonSet
@@ -33,12 +34,17 @@ spec:
       automountServiceAccountToken: false
       hostPID: true  # the kernel names callers by their process ids, also to later pods
       terminationGracePeriodSeconds: {{ add $.Values.mount.staySeconds 300 }}
+      {{- if $zoned }}
+      {{- include "cairn.zoneLookup" (list $ "--optional") | nindent 6 }}
+      {{- end }}
       containers:
       - name: {{ $part }}
         {{- include "cairn.image" $ | nindent 8 }}
         {{- if eq $part "mount" }}
         # The kubelet gives this protection from the OOM killer only to the class system-node-critical.
-        command: [sh, -c, 'echo -997 >/proc/self/oom_score_adj; exec cairn mount "$@"', sh]
+        {{- /* The domain is not an option, because the hold's program may be too old to know that. */}}
+        {{- $domain := "read -r CAIRN_MOUNT_DOMAIN </run/cairn-zone/domain; export CAIRN_MOUNT_DOMAIN; " }}
+        command: [sh, -c, 'echo -997 >/proc/self/oom_score_adj; {{ if $zoned }}{{ $domain }}{{ end }}exec cairn mount "$@"', sh]
         args:
         - $(CAIRN_MASTERS)
         - {{ $parent }}/mnt
@@ -70,7 +76,13 @@ spec:
         {{- if $cache }}
         - {name: cache, mountPath: /var/cache/cairn}
         {{- end }}
+        {{- if $zoned }}
+        - {name: zone, mountPath: /run/cairn-zone, readOnly: true}
+        {{- end }}
       volumes:
+      {{- if $zoned }}
+      {{- include "cairn.zoneVolumes" $ | nindent 6 }}
+      {{- end }}
       - {name: hold, hostPath: {path: /run/cairn-csi/{{ $.Values.driver }}, type: DirectoryOrCreate}}
       - {name: parent, hostPath: {path: {{ $parent }}, type: DirectoryOrCreate}}
       - {{ include "cairn.clientCertificate" $ | indent 8 | trim }}

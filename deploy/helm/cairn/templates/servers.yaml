@@ -22,6 +22,7 @@ fi
 {{- range $role, $port := dict "master" 9400 "chunkserver" 9410 }}
 {{- $name := printf "%s-%s" $.Release.Name $role }}
 {{- $values := get $.Values.servers (printf "%ss" $role) }}
+{{- $zoned := and $.Values.zones (eq $role "chunkserver") }}
 ---
 # Gives each server a name that outlasts its address. Servers must find each other before they are ready.
 apiVersion: v1
@@ -66,6 +67,17 @@ spec:
       priorityClassName: {{ include "cairn.priorityClass" (list $ "servers") | quote }}
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 120
+      {{- if $zoned }}
+      {{- include "cairn.zoneLookup" (list $ "--required") | nindent 6 }}
+      {{- end }}
+      {{- if $.Values.zones }}
+      topologySpreadConstraints:
+      - maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway  # an existing server must stay with its disk
+        labelSelector:
+          matchLabels: {{- include "cairn.labels" (list $ $role) | nindent 12 }}
+      {{- end }}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -99,12 +111,17 @@ spec:
         - -c
         - |
           {{- include "cairn.checkDisk" (list $ "/data/chunks") | nindent 10 }}
+          {{- if $zoned }}
+          read -r domain </run/cairn-zone/domain && set -- "--set=chunkserver.domain=$domain" "$@" || exit
+          {{- end }}
           mkdir -p /data/chunks && exec cairn-chunkserver "$@"
         - sh
         args:
         - --set=store.directories=/data/chunks
         - --set=chunkserver.masters={{ include "cairn.masters" $ }}
+        {{- if not $zoned }}
         - --set=chunkserver.domain=$(NODE)
+        {{- end }}
         {{- end }}
         - --set={{ $role }}.listen=$(ANY):{{ $port }}
         - --set={{ $role }}.http=$(ANY):{{ add1 $port }}
@@ -135,8 +152,13 @@ spec:
         - {name: tls, mountPath: /etc/cairn/tls, readOnly: true}
         {{- if eq $role "master" }}
         - {name: admin, mountPath: /etc/cairn/admin, readOnly: true}
+        {{- else if $zoned }}
+        - {name: zone, mountPath: /run/cairn-zone, readOnly: true}
         {{- end }}
       volumes:
+      {{- if $zoned }}
+      {{- include "cairn.zoneVolumes" $ | nindent 6 }}
+      {{- end }}
       {{- if eq $role "master" }}
       - {name: admin, secret: {secretName: {{ $.Release.Name }}-admin, defaultMode: 0440}}
       {{- end }}
