@@ -27,6 +27,7 @@ from local_cluster import CAIRN, Cluster, run  # noqa: E402
 
 FILES = 2000
 LISTED_FILES = 30_000
+POLL = "import os, sys, time\nwhile True:\n for path in sys.argv[1:]: os.path.exists(path)\n time.sleep(0.1)"
 CREATE = "import os, sys\nfor i in range(int(sys.argv[2])): os.close(os.open(f'{sys.argv[1]}{i}', os.O_CREAT))"
 
 
@@ -116,6 +117,28 @@ def git_status(options: str, mounts: Mounts) -> Iterator[Job]:
 
 
 @contextlib.contextmanager
+def checkout(options: str, polled: bool, mounts: Mounts) -> Iterator[Job]:
+    """Replaces 1,000 files in 100 directories, three levels deep. The other mount has seen them, and may poll one in each."""
+    git = ["git", "-C", f"{mounts.one}/tree", "-c", "user.name=a", "-c", "user.email=a@localhost"]
+    directories = [f"tree/{number // 25}/{number // 5 % 5}/{number % 5}" for number in range(100)]
+    for size in (100, 200):
+        for directory in directories:
+            shutil.rmtree(f"{mounts.one}/{directory}", ignore_errors=True)
+            create_files(f"{mounts.one}/{directory}", 10, size)
+        for words in (["init"], ["add", "."], ["commit", "-m", "all"]):
+            run([*git, *words])
+    run([mounts.program, "umount", mounts.two])
+    run([mounts.program, "mount", "-o", options, mounts.masters, mounts.two])
+    run(["ls", "-lR", f"{mounts.two}/tree"])
+    with contextlib.ExitStack() as cleanup:
+        if polled:
+            command = [sys.executable, "-c", POLL, *(f"{mounts.two}/{directory}/0" for directory in directories)]
+            cleanup.callback(cleanup.enter_context(subprocess.Popen(command)).kill)
+        time.sleep(2)
+        yield 1000, lambda: run([*git, "checkout", "HEAD~1"])
+
+
+@contextlib.contextmanager
 def remove_colliding(mounts: Mounts) -> Iterator[Job]:
     """Two mounts remove a name of one directory at the same time, just after both have listed it."""
     create_files(f"{mounts.one}/d", 2)
@@ -146,6 +169,10 @@ WORKLOADS: dict[str, Callable[[Mounts], ContextManager[Job]]] = {
     "remove-colliding": remove_colliding,
     "git-status": functools.partial(git_status, "rw"),
     "git-status-ro": functools.partial(git_status, "ro"),
+    "checkout": functools.partial(checkout, "rw", False),
+    "checkout-polled": functools.partial(checkout, "rw", True),
+    "checkout-6.1": functools.partial(checkout, "kernel=6.1", False),
+    "checkout-polled-6.1": functools.partial(checkout, "kernel=6.1", True),
     "list-busy": list_busy,
     "list-trash": list_trash,
 }
