@@ -100,10 +100,7 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePo
       return reply->new_parent.inode == directory ? &reply->new_parent : nullptr;
     });
   }
-  if (prepared.not_empty) {  // it was emptied meanwhile
-    const Recalls::Change late = kept_.recalls.begin(session, {{prepared.not_empty, RecallKind::kContent}});
-    (void)co_await kept_.recalls.ask_all(late.id(), deadline);
-  }
+  if (prepared.not_empty) (void)co_await kept_.recalls.ask_all(prepared.not_empty->id(), deadline);  // it was emptied
   finish(session, what, prepared.change.id(), *reply);
   co_return reply;
 }
@@ -217,7 +214,8 @@ Task<Result<Affected>> MetaMutations::find_affected(SessionId session, const Des
     // Programs often try to remove directories that are not empty. These stay, so nothing is recalled. But an exclusive
     // holder may have emptied one.
     const bool stays = !name.before.file && entry->size != 0 && leases_.is_told(session, entry->inode);
-    prepared.not_empty = stays ? entry->inode : InodeId();
+    prepared.not_empty.reset();
+    if (stays) prepared.not_empty = kept_.recalls.begin(session, {{entry->inode, RecallKind::kContent}});
     if (!stays) named[i] = {entry->inode, entry->type};
   }
   co_return affected_by(what, named);

@@ -5,6 +5,7 @@
 // Loop thread only.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "common/namespace/operations.h"
@@ -42,8 +43,9 @@ class MetaMutations {
     ObjectLocks::Held objects;
     Recalls::Change change;
     SnapshotGate::Pass pass;
-    InodeId losing;     // a file that may lose its last name
-    InodeId not_empty;  // a directory that is not recalled, because its removal will probably fail
+    InodeId losing;  // a file that may lose its last name
+    // Of a directory whose removal will probably fail. It prevents new leases, but recalls the others only afterwards.
+    std::optional<Recalls::Change> not_empty;
   };
   Task<Result<MutationReply>> propose(MutateRequest request, TimePoint deadline);
   Task<Result<void>> take_turns(SessionId session, const Description& what, TimePoint deadline);
