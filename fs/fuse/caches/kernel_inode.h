@@ -165,6 +165,7 @@ class KernelInode {
   TimePoint unlisted_until() const { return unlisted_until_; }
   // Whether a name of the inode may have a timeout that only the inode's own lease covers.
   bool covers_a_name() const;
+  TimePoint covers_name_until() const { return covers_name_until_; }
   InodeId parent() const { return parent_; }  // its directory
   const std::string& name() const { return name_; }
   bool has_several_names() const { return several_names_; }
@@ -181,6 +182,9 @@ class KernelInode {
   void name_expired(std::string_view name, const NameTimeout& seen) { directory().names.expired(name, seen); }
   // An unknown thread has looked the name up, and may be about to rename it (RenameRaces).
   void name_used(std::string_view name);
+  void name_needs_directory(std::string_view name) {
+    directory().names.extend(name, {.until = names().timeout_of(name).until});
+  }
   // The kernel drops a name that this mount has unlinked.
   void name_unlinked(std::string_view name);
   const DirectoryNames& names() const;

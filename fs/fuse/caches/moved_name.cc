@@ -1,6 +1,17 @@
 #include "fs/fuse/caches/moved_name.h"
 
+#include <algorithm>
+
 namespace cairn {
+
+TimePoint end_cover_by_inode(const Clock& clock, const FileSystem& file_system, KernelInode& directory,
+                             std::string_view name) {
+  const NameTimeout timeout = directory.names().timeout_of(name);
+  if (timeout.until <= std::max(clock.now(), timeout.in_directory)) return {};
+  if (!file_system.keeps_lease(directory.id())) return timeout.until;
+  directory.name_needs_directory(name);
+  return {};
+}
 
 MovedName::MovedName(const Clock& clock, const FileSystem& file_system, KernelInodes& inodes, Place from, Place to)
     : clock_(clock),

@@ -17,6 +17,12 @@
 
 namespace cairn {
 
+// Call this before the mount removes or replaces a name. Another mount may then create the name again, which recalls
+// only the directory. So the directory's lease must cover the name from now on. Without that lease, this returns until
+// when the change must wait.
+TimePoint end_cover_by_inode(const Clock& clock, const FileSystem& file_system, KernelInode& directory,
+                             std::string_view name);
+
 class MovedName {
  public:
   struct Place {

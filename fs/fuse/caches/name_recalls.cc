@@ -21,12 +21,12 @@ bool NameRecalls::would_block(const KernelInode& directory) const {
   return directory.changing() || directory.name_call() == NameCall::kLeftAlone || notifications_.many_left();
 }
 
-Task<void> NameRecalls::expire(InodeRef directory, std::string name) {
+Task<void> NameRecalls::expire(InodeRef directory, std::string name, TimePoint at_most) {
   for (TimePoint not_before; !stopping();) {
     const TimePoint now = clock_.now();
     const NameTimeout listed = directory->names().timeout_of(name);
     const NameTimeout timeout = listed.with(directory->names().unlisted());
-    if (now >= timeout.until) co_return;
+    if (now >= std::min(timeout.until, at_most)) co_return;
     if (!kernel_.expires_names() || would_block(*directory) || now < std::max(not_before, timeout.renewed)) {
       (void)co_await notifications_.tasks().sleep_until(
           std::min(timeout.until, now + notifications_.options().patience));
@@ -47,8 +47,8 @@ Task<void> NameRecalls::expire_all_in(InodeRef directory) {
     (void)co_await notifications_.tasks().sleep_until(until);
 }
 
-Task<void> NameRecalls::expire_names_of(InodeRef inode) {
-  for (bool any = true; any && !stopping();) {
+Task<void> NameRecalls::expire_names_of(InodeRef inode, TimePoint at_most) {
+  for (bool any = true; any && !stopping() && clock_.now() < at_most;) {
     any = false;
     for (KernelInode::Place& place : inode->places()) {
       InodeRef directory = inodes_.get(place.directory);
@@ -57,7 +57,7 @@ Task<void> NameRecalls::expire_names_of(InodeRef inode) {
       // This stops the timeouts of the other names in the tree for a while, so that `chown -R` seldom waits.
       directory->name_recalled(place.name);
       const InodeRecall recall(directory, InodeRecall::kNames);
-      co_await expire(directory, std::move(place.name));
+      co_await expire(directory, std::move(place.name), at_most);
     }
   }
   if (clock_.now() < inode->unlisted_until())

@@ -25,9 +25,10 @@ class NameRecalls {
   NameRecalls(World& world, KernelNotifications& kernel, Notifications& notifications, KernelInodes& inodes);
 
   // When these complete, the kernel asks before it uses the names again. The caller must prevent new timeouts.
-  Task<void> expire(InodeRef directory, std::string name);
+  // `at_most`: the timeouts that matter end by then.
+  Task<void> expire(InodeRef directory, std::string name, TimePoint at_most = kNever);
   Task<void> expire_all_in(InodeRef directory);
-  Task<void> expire_names_of(InodeRef inode);
+  Task<void> expire_names_of(InodeRef inode, TimePoint at_most = kNever);
   Task<void> expire_everything();
 
   // Drops the names that the kernel still has for a file that was really removed. Skips busy directories.

@@ -115,7 +115,7 @@ Task<void> Notifier::forget_moved_names(InodeId id) {
   KernelInode* inode = inodes_.find(id);
   if (inode == nullptr || !inode->covers_a_name()) co_return;
   const UnderWay counted(*this);
-  co_await names_.expire_names_of(InodeRef(*inode));
+  co_await names_.expire_names_of(InodeRef(*inode), inode->covers_name_until());
 }
 
 Task<void> Notifier::forget_everything() {

@@ -225,6 +225,8 @@ Task<void> link(Mount& mount, Reply reply, InodeId inode, InodeId new_parent, st
 Task<void> unlink(Mount& mount, Reply reply, InodeId parent, std::string name, Caller caller) {
   OwnChange directory(mount.inodes.get(parent));
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, parent);
+  const TimePoint covered = end_cover_by_inode(mount.clock, mount.file_system, *directory, name);
+  if (mount.clock.now() < covered) (void)co_await mount.tasks.sleep_until(covered);
   Result<void> removed =
       co_await mount.file_system.unlink(parent, name, remover(mount, caller, parent), reply.number());
   if (removed && reply.wanted()) directory->name_unlinked(name);
@@ -235,6 +237,8 @@ Task<void> unlink(Mount& mount, Reply reply, InodeId parent, std::string name, C
 Task<void> remove_directory(Mount& mount, Reply reply, InodeId parent, std::string name, Caller caller) {
   OwnChange directory(mount.inodes.get(parent));
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, parent);
+  const TimePoint covered = end_cover_by_inode(mount.clock, mount.file_system, *directory, name);
+  if (mount.clock.now() < covered) (void)co_await mount.tasks.sleep_until(covered);
   Result<void> removed = co_await mount.file_system.remove_directory(parent, std::move(name),
                                                                      remover(mount, caller, parent), reply.number());
   directory->names_change();
@@ -246,6 +250,9 @@ Task<void> rename(Mount& mount, Reply reply, InodeId parent, std::string name, I
   OwnChange from(mount.inodes.get(parent));
   OwnChange to(mount.inodes.get(new_parent));
   const bool exchanges = (flags & RENAME_EXCHANGE) != 0;
+  const TimePoint covered = std::max(end_cover_by_inode(mount.clock, mount.file_system, *from, name),
+                                     end_cover_by_inode(mount.clock, mount.file_system, *to, new_name));
+  if (mount.clock.now() < covered) (void)co_await mount.tasks.sleep_until(covered);
   const MovedName::Place old_place{.directory = *from, .name = name}, new_place{.directory = *to, .name = new_name};
   const MovedName moved(mount.clock, mount.file_system, mount.inodes, old_place, new_place);
   std::optional<MovedName> moved_back;
