@@ -157,6 +157,8 @@ cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 C
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 100 LONG 100 ARGS --kernel --faults none)
 cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 40 LONG 60 ARGS --kernel)
+# The kernel takes the size in the reply to a chmod 140 ms late, during a read.
+cairn_seeds_test(sim_late_chmod_seed PROGRAM cairn_sim SEED 76001142 COUNT 1 ARGS --kernel --masters 1)
 # Another mount creates a name again before this kernel has processed its removal.
 cairn_seeds_test(sim_late_unlink_seed PROGRAM cairn_sim SEED 74100914 COUNT 1 ARGS --kernel --names --masters 1)
 # Their processes die at random messages, and are replaced.

@@ -42,8 +42,11 @@ bool KernelRun::end(const CallPtr& call, int error, std::initializer_list<int> r
   result_.longest = std::max(result_.longest, now() - call->begin);
   tell(fmt::format("  {} ends: {} {}", call->number, call->what, error == 0 ? "" : std::strerror(error)));
   TimePoint horizon = call->begin;
-  for (const auto& [number, other] : calls_)
-    horizon = std::min(horizon, other->begin);
+  for (const auto& [number, other] : calls_) {
+    if (call->restores_size && other->mount == call->mount)
+      other->restored_from = std::min(other->restored_from, call->begin);
+    horizon = std::min({horizon, other->begin, other->restored_from});
+  }
   if (error == 0) names_changed(call);
   if (options_.names) horizon = std::min(horizon, told_until_);  // earlier values may come back
   // Its object disappeared with the session that had created it.
@@ -117,7 +120,11 @@ void KernelRun::seen_attributes(const CallPtr& call, const SimKernel::Stat& stat
 void KernelRun::seen_end(const CallPtr& call, FileHistory& file, uint64_t end, bool ends) {
   if (file.lost || call->may_be_old) return;
   auto fits = [&](uint64_t one) { return ends ? one == end : one >= end; };
-  if (file.size.may_be(call->begin, now(), fits)) return;
+  TimePoint since = std::min(call->begin, call->restored_from);
+  for (const auto& [number, other] : calls_) {
+    if (other->restores_size && other->mount == call->mount) since = std::min(since, other->begin);
+  }
+  if (file.size.may_be(ends ? since : call->begin, now(), fits)) return;
   // A concurrent truncation: the read found some pages from before it, then none. Local disks behave the same, because
   // read(2) does not guarantee a consistent result.
   auto longer = [&](uint64_t one) { return one >= end; };
@@ -391,6 +398,7 @@ Task<void> KernelRun::do_move(Worker& worker, bool link) {
     from.exclusive = true;
   }
   CallPtr call = begin(worker.mount, (link ? "link " : "rename ") + path(from) + " " + path(to));
+  call->restores_size = link;
   call->after.push_back([&from, &to, link] {
     to.exclusive = false;
     if (link) {
@@ -427,6 +435,7 @@ Task<void> KernelRun::do_chmod(Worker& worker) {
   ++slot.pinned;
   uint32_t mode = 0600 + static_cast<uint32_t>(random_->below(64));
   CallPtr call = begin(worker.mount, fmt::format("chmod {} {:o}", path(slot), mode));
+  call->restores_size = true;
   call->after.push_back([&slot] { --slot.pinned; });
   change(call, file->mode, mode);
   int error = co_await kernel(worker.mount)->chmod(path(slot), mode);

@@ -58,6 +58,9 @@ class KernelRun {
     std::string what;
     TimePoint begin{};
     bool may_be_old = false;  // the process was stopped, so its kernel may have old pages
+    // After chmod and link, the kernel takes the size of the reply, however late that is (docs/limits.md).
+    bool restores_size = false;
+    TimePoint restored_from = kNever;  // the earliest begin of such a call that has ended during this one
     std::vector<Change> changes;
     std::vector<std::function<void()>> after;  // run when the call has ended
     uint64_t file = 0;                         // the open file through which it would report lost data; 0: none
