@@ -133,10 +133,13 @@ class PosixFile final : public File {
     if (::fstat(fd_.fd(), &status) != 0) return errno_error("the size of " + path_);
     return static_cast<uint64_t>(status.st_size);
   }
+  // Must not ask for the times. From Linux 6.13 on, the next write would then store a new time, which makes a small
+  // synced write half as slow again.
   bool has_lost_name() override {
-    struct stat named{}, own{};
-    if (::stat(path_.c_str(), &named) != 0) return errno == ENOENT;
-    return ::fstat(fd_.fd(), &own) == 0 && own.st_dev == named.st_dev && own.st_ino != named.st_ino;
+    struct statx named{}, own{};
+    if (::statx(AT_FDCWD, path_.c_str(), 0, STATX_INO, &named) != 0) return errno == ENOENT;
+    return ::statx(fd_.fd(), "", AT_EMPTY_PATH, STATX_INO, &own) == 0 && own.stx_dev_major == named.stx_dev_major &&
+           own.stx_dev_minor == named.stx_dev_minor && own.stx_ino != named.stx_ino;
   }
 
  private:
