@@ -388,6 +388,12 @@ struct ExamineRequest {
   disks @0 :Bool;                 # also examine its directories, which takes some syncs
 }
 
+enum Encryption {
+  undetermined @0;                # the disks below the directory cannot be seen, or the server is up to 0.5.0
+  plain @1;                       # at least one of them is not encrypted
+  encrypted @2;                   # dm-crypt lies above each of them
+}
+
 struct ExaminedDisk {
   folder @0 :Text;
   device @1 :Text;                # the same for all directories of a machine that share a disk
@@ -396,6 +402,9 @@ struct ExaminedDisk {
   error @4 :Text;                 # why that failed; empty: it worked
   filesystem @5 :Text;            # its type, such as "ext4"; empty: unknown, or a server up to 0.4.0
   flashReadUs @6 :UInt64;         # of a disk that counts as flash: the median time of a random read; 0: unknown
+  encryption @7 :Encryption;
+  index @8 :Text $omitDefault;    # the directory of its index, if that is elsewhere
+  indexEncryption @9 :Encryption;  # of `index`
 }
 
 struct ExamineReply {

@@ -47,6 +47,13 @@ struct BuildChunkRequest {
   bytesPerSecondWithClients @8 :UInt64;  # a second limit, which applies while the cluster has clients; 0: none
 }
 
+struct VerifyChunkRequest {
+  # Reads a copy or part from the disk, because a mount has reported it. kCorrupt: it is damaged.
+  header @0 :Chunks.OrderHeader;
+  chunk @1 :UInt64 $as("ChunkId");
+  version @2 :UInt64;
+}
+
 struct CheckPartsRequest {
   # Decodes a sample of each data part as if it were lost, and compares it with a copy. kCorrupt: they differ.
   header @0 :Chunks.OrderHeader;

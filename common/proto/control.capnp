@@ -28,6 +28,9 @@ struct DiskReport {
   filesystem @11 :UInt64;         # likewise, for directories on one filesystem
   members @12 :List(UInt64) $omitDefault;  # if `device` stands for several disks, as in an array: the number of each
   kind @13 :Text $omitDefault;    # "hdd" or "flash"; empty: unknown, or up to 0.4.0
+  compresses @14 :Bool;           # it is in store.compress
+  savedBytes @15 :UInt64;         # as in SpaceReport
+  uncompressedBytes @16 :UInt64;  # in closed segments that wait for the compressor
 }
 
 struct SpaceReport {
@@ -41,6 +44,7 @@ struct SpaceReport {
   freeingBytes @7 :UInt64;        # deleted data that is about to be freed; an estimate. freeBytes may include a part
   partsApart @8 :Bool;            # the server knows that no two of its parts of one chunk share a physical disk
   sharedBy @9 :UInt32;            # the sizes above, but not those in `disks`, were divided by this; 0: up to 0.4.0
+  savedBytes @10 :UInt64;         # by compressed segments; an estimate. It is not divided by `sharedBy`
 }
 
 struct CapabilityKey {
@@ -78,7 +82,8 @@ struct RegisterServerReply {
   revocations @5 :UInt64;         # number of the list in `revoked`; increases with each change
   revoked @6 :List(RevokedName);
   listsChunks @7 :Bool;           # the leader asks for the list of chunks if it needs one; false: send it now
-  proof @8 :UInt64;               # as in HeartbeatReply
+  proof @8 :UInt64;               # this and the next: as in HeartbeatReply
+  writeFenceMs @9 :UInt64;
 }
 
 struct HeartbeatRequest {
@@ -105,6 +110,7 @@ struct HeartbeatReply {
   proof @6 :UInt64;               # not 0: the server's chunks were compared with the records (protocol.md, "Proofs")
   catchingUp @7 :Bool;            # its chunks are still being compared, or chunks are still getting their copies
   hasClients @8 :Bool;            # some chunkserver has reported clients in the last seconds
+  writeFenceMs @9 :UInt64;        # log time; mounts' capabilities that expire earlier can no longer change a chunk
 }
 
 struct ChunkReportRequest {

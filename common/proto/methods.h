@@ -85,6 +85,7 @@ CAIRN_METHOD(156, "set_disk", SetDiskRequest, EmptyReply, kMasters)
 CAIRN_METHOD(157, "build_chunk", BuildChunkRequest, RaiseVersionReply, kMasters)
 CAIRN_METHOD(158, "check_parts", CheckPartsRequest, EmptyReply, kMasters)
 CAIRN_METHOD(159, "measure_chunk", MeasureChunkRequest, MeasureChunkReply, kMasters)
+CAIRN_METHOD(160, "verify_chunk", VerifyChunkRequest, EmptyReply, kMasters)
 // chunkserver to master
 CAIRN_METHOD(200, "register_server", RegisterServerRequest, RegisterServerReply, kChunkservers)
 CAIRN_METHOD(201, "heartbeat", HeartbeatRequest, HeartbeatReply, kChunkservers)
@@ -115,6 +116,9 @@ CAIRN_METHOD(292, "why", WhyRequest, WhyReply, kClients)
 CAIRN_METHOD(293, "repair_metadata", RepairMetadataRequest, RepairMetadataReply, kAdmins)
 CAIRN_METHOD(294, "check_server", CheckServerRequest, CheckServerReply, kAdmins)
 CAIRN_METHOD(295, "events", EventsRequest, EventsReply, kAdmins)
+CAIRN_METHOD(296, "locked_snapshots", LockedSnapshotsRequest, LockedSnapshotsReply, kClients)
+// `cairn snapshot unlock`, with the certificate of a master
+CAIRN_METHOD(297, "unlock_snapshots", UnlockSnapshotsRequest, UnlockSnapshotsReply, kMasters)
 // `cairn rescue` to chunkserver, with the certificate of a master
 CAIRN_METHOD(283, "list_chunks", ListChunksRequest, ListChunksReply, kMasters)
 CAIRN_METHOD(284, "read_kept_dump", ReadKeptDumpRequest, ChunkReadReply, kMasters)

@@ -85,6 +85,7 @@ struct MirrorKeep {
   # The stored `--keep` of a directory. It outlasts changes of the role, but acts only in a mirror.
 
   rules @0 :List(Trees.KeepRule);  # empty: keep all
+  lockMs @1 :UInt64;              # as in Schedule
 }
 
 struct MirrorRecord {
@@ -174,7 +175,8 @@ struct MirrorOp {
   keep @16 :List(Trees.KeepRule);  # `finish` uses it only while the directory has no MirrorKeep
   expired @17 :List(UInt64);      # set by the leader: the epochs that `keep` does not keep
   settings @18 :List(DirectorySettings) $itemsMax("kCarriedAtOnceMax");  # replace those that the directories have
-  storesKeep @19 :Bool;           # with the change `report`: `keep` becomes the MirrorKeep
+  storesKeep @19 :Bool;           # with the change `report`: `keep` and `lockMs` become the MirrorKeep
+  lockMs @20 :UInt64;             # the leader may shorten it. With `finish`, the leader sets it to the longest lock
 }
 
 # ---------------------------------------------------------------- reads
@@ -213,6 +215,8 @@ struct MirrorInfoReply {
   settings @9 :List(DirectorySettings);  # the first page begins with the top, even if that has none
   nextSettings @10 :UInt64;       # `after` for their next page; 0: this is the last one
   keep @11 :MirrorKeep $optional;  # null: none is stored
+  hasLockMaxMs @12 :Bool;         # this and the next: as in TreeInfoReply
+  lockMaxMs @13 :UInt64;
 }
 
 struct MirrorStatus {

@@ -32,6 +32,7 @@ struct Schedule {
   everyMs @0 :UInt64;             # 0: no schedule
   keep @1 :List(KeepRule);        # empty: keep all
   byAdmin @2 :Bool;               # owners may neither change it nor delete its snapshots; ignored if an owner sets it
+  lockMs @3 :UInt64;              # its snapshots are locked while `keep` keeps them, but at most so long; 0: not at all
 }
 
 struct SetTreeOp {
@@ -89,6 +90,8 @@ struct SnapshotOp {
   user @3 :User;
   sessionsBelow @4 :UInt64;       # set by the leader: it has frozen all mounts with lower session numbers
   extended @5 :Bool;              # set by the leader: all masters know the fields of SnapshotRecord that 0.3.0 lacks
+  lockMs @6 :UInt64;              # locks it for so long, unless it has a longer lock; the leader may shorten this
+  lockOnly @7 :Bool;              # the snapshot exists already
 }
 
 struct CloneTreeOp {
@@ -107,6 +110,7 @@ struct SnapshotInfo {
   created @2 :Int64;
   keptBytes @3 :UInt64;           # data that has changed or gone since, and that no newer snapshot has; one copy
   scheduled @4 :Bool;
+  lockedMs @5 :UInt64;            # the time left; 0: it is not locked
 }
 
 struct TreeInfoRequest {
@@ -136,6 +140,40 @@ struct TreeInfoReply {
   claims @13 :List(ClaimInfo);    # if the request has `claims`; `next` leads to the next page
   listsClaims @14 :Bool;          # false: the master or the mount is older than 0.5.0, and has ignored `claims`
   rests @15 :Bool;                # the directory is in a mirror, so its trash time and its schedule do not act
+  hasLockMaxMs @16 :Bool;         # false: the master or the mount is older than 0.6.0, and would ignore locks
+  lockMaxMs @17 :UInt64;          # snapshots.lock_max of the leader
+}
+
+struct LockedSnapshot {
+  path @0 :Data;                  # of its directory, from the root of the cluster
+  snapshot @1 :SnapshotInfo;
+  directory @2 :UInt64 $as("InodeId");
+}
+
+struct LockedSnapshotsRequest {
+  # Lists the locked snapshots of the whole cluster. Not for clients that exports restrict.
+
+  after @0 :UInt64;               # list higher epochs
+}
+
+struct LockedSnapshotsReply {
+  snapshots @0 :List(LockedSnapshot);  # oldest first
+  more @1 :Bool;
+}
+
+struct UnlockSnapshotsRequest {
+  # Ends the lock of one snapshot, or all locks from a time on. The latter also keeps the schedules and mirrors that
+  # have set them from locking further snapshots.
+
+  path @0 :Data;                  # of a directory, from the root of the cluster; with `since`, also all below it
+  name @1 :Data;                  # ignored with `since`
+  hasSince @2 :Bool;
+  since @3 :Int64;
+}
+
+struct UnlockSnapshotsReply {
+  unlocked @0 :UInt32;            # snapshots that have lost a lock
+  directories @1 :UInt32;         # that no longer lock new snapshots
 }
 
 # ---------------------------------------------------------------- trash
