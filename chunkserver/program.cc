@@ -75,6 +75,11 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.list("store.kinds", &s.server.kinds, {.example = {"/disk1/cairn=hdd"}},
               "Kinds of disks that are not detected, such as hard disks in a virtual machine, as DIRECTORY=hdd or "
               "DIRECTORY=flash.");
+  scheme.list("store.compress", &s.server.compress, {.example = {"all"}},
+              "Directories that compress their data in the background, also existing data, or \"all\". Releases up to "
+              "0.5.0 cannot open them afterwards.");
+  scheme.duration("store.compress_delay", &s.server.store.compress_delay, {.max = std::chrono::hours(24 * 365)},
+                  "How long a full segment stays uncompressed, unless 1 % of the disk is waiting or space is short.");
   scheme.text("store.index", &s.server.index, {},
               "Existing directory on flash for the indexes of hard disks. Indexes move at the next start after a "
               "change. If the flash fails, all these disks are lost. Empty: each disk has its own index.");

@@ -137,6 +137,8 @@ Result<Found> find_server(Disk& disk, const ChunkServerSettings& settings) {
     StoreOptions& store = stores.emplace_back(settings.store);
     store.folder = folder;
     store.hard_disk = is_hard_disk(settings, folder, below);
+    store.compress = store.compress || std::ranges::count(settings.compress, kAllFolders) > 0 ||
+                     std::ranges::count(settings.compress, plain_path(folder), plain_path) > 0;
     store.indexes = store.hard_disk ? indexes : "";
     add_disks_of_index(disk, settings, store, below);
   }
@@ -160,6 +162,10 @@ Result<void> check_kinds(const ChunkServerSettings& settings) {
       return Error(ErrorCode::kInvalid, "store.kinds: " + folder + " is not among store.directories");
     if (!named.insert(plain_path(folder)).second)
       return Error(ErrorCode::kInvalid, "store.kinds: " + folder + " has two entries");
+  }
+  for (const std::string& folder : settings.compress) {
+    if (folder != kAllFolders && std::ranges::count(settings.folders, plain_path(folder), plain_path) == 0)
+      return Error(ErrorCode::kInvalid, "store.compress: '" + folder + "' is neither in store.directories nor \"all\"");
   }
   if (settings.index.empty()) return {};
   if (!settings.index.starts_with('/') || settings.index.contains('\n'))
@@ -447,6 +453,7 @@ void ChunkServer::export_gauges(const Labels& labels) {
   };
   set("cairn_chunkserver_space_total_bytes", "Size of the data directories' disks", space.total_bytes);
   set("cairn_chunkserver_space_free_bytes", "Space that can still be written", space.free_bytes);
+  set("cairn_chunkserver_space_saved_bytes", "Space that compressed segments save", space.saved_bytes);
   set("cairn_chunkserver_chunks", "Chunks stored", space.chunks);
   set("cairn_chunkserver_stores", "Data directories in use", space.stores);
   set("cairn_chunkserver_stores_failed", "Data directories that failed", space.stores_failed);

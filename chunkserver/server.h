@@ -22,6 +22,8 @@
 
 namespace cairn {
 
+inline constexpr std::string_view kAllFolders = "all";
+
 struct ChunkServerSettings {
   std::vector<std::string> folders;  // data directories
   FolderRules folder_rules;          // which of them may be created
@@ -31,6 +33,7 @@ struct ChunkServerSettings {
   std::string domain;                // failure domain; empty: not configured
   std::vector<std::string> labels;   // labels that files can prefer
   std::vector<std::string> kinds;    // "DIRECTORY=hdd" or "DIRECTORY=flash", instead of what `disks_below` finds
+  std::vector<std::string> compress;  // the directories that compress their data, or kAllFolders
   std::string index;                 // a directory on flash for the indexes of hard disks; empty: none
   int64_t disk_shared_by = 1;        // chunkservers that use these disks; each reports its share of the space
   StoreOptions store;                // for each directory; its `folder` and `disk` are ignored
@@ -55,7 +58,7 @@ struct ChunkServerSettings {
 
 // kInvalid if an address is malformed, or if no master, no data directory or no reachable address is configured.
 Result<void> check_settings(const ChunkServerSettings& settings);
-// kInvalid unless each entry of `kinds` names one of the directories and a kind, and `index` is outside of them.
+// kInvalid unless each entry of `kinds` and `compress` names one of the directories, and `index` is outside of them.
 Result<void> check_kinds(const ChunkServerSettings& settings);
 
 class ChunkServer {

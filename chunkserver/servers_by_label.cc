@@ -75,7 +75,8 @@ Result<void> check_space_to_open(Disk& disk, const std::string& folder) {
 // Whether a file that the store needs has the wrong owner or mode, as after a copy by root.
 bool denies_access(Disk& disk, const std::string& folder, const std::string& home) {
   const auto is_denied = [&disk](const std::string& path) {
-    return disk.open(path, {.read_only = !path.ends_with(".log")}).failed_with(ErrorCode::kAccess);
+    return disk.open(path, {.read_only = !path.ends_with(".log") && !path.ends_with(".zlog")})
+        .failed_with(ErrorCode::kAccess);
   };
   for (const std::string& below : {home + "/kv", folder + "/log"}) {
     const Result<std::vector<std::string>> names = disk.list(below);

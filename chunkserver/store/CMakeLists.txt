@@ -12,6 +12,10 @@ cairn_library(chunk_store
     key_layout.cc
     kv_chunk_store.cc
     verified_blocks.cc
+    compression/compressed_copy.cc
+    compression/index_compressor.cc
+    compression/segment_compressor.cc
+    compression/segment_rewriter.cc
     disks/chunk_places.cc
     disks/data_disks.cc
     disks/disk_identity.cc
@@ -26,8 +30,11 @@ cairn_library(chunk_store
     hard_disks/commit_rounds.cc
     hard_disks/index_place.cc
     hard_disks/stripe_fetcher.cc
+    log/compressed_file.cc
+    log/compressed_format.cc
     log/segment_content.cc
     log/segment_file.cc
+    log/segment_names.cc
     log/shared_ranges.cc
     log/value_log.cc
     parts/batch_queue.cc
@@ -55,4 +62,5 @@ cairn_library(chunk_store
     space/store_purger.cc
     space/store_reclaimer.cc
     space/table_merger.cc
-  DEPS cairn::messages cairn::runtime cairn::kv)
+  DEPS cairn::messages cairn::runtime cairn::kv
+  PRIVATE_DEPS PkgConfig::ZSTD)

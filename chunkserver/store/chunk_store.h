@@ -53,6 +53,7 @@ struct StoreIdentity {
   uint64_t store_id = 0;           // random, chosen when the directory is created
   std::vector<ServerId> formerly;  // previous servers, the last one last
   std::string index = {};          // the directory that contains kv/; empty: the data directory
+  bool compressed = false;         // it has ever been opened with StoreOptions::compress
 };
 
 // A data directory whose disk hangs or is too slow, and the conditions for its return.
@@ -79,6 +80,8 @@ struct StoreOptions {
   bool watched = false;                         // stop using a disk that hangs or has become very slow (disk_watch.h)
   DiskIdentity disk;                            // of `folder`
   bool hard_disk = false;                       // avoid seeks (docs/decisions/045-hard-disks.md)
+  bool compress = false;                        // docs/decisions/060-compression.md
+  Duration compress_delay = std::chrono::minutes(10);  // after a segment is closed; much data is deleted sooner
   // The index moves to a directory in this one. Empty: to `folder`. Nothing: it stays where it is.
   std::optional<std::string> indexes = {};
   uint32_t indexes_beside = 1;                               // the number of stores that share the space there
@@ -148,6 +151,7 @@ struct StoreSpace {
   // Deleted data that the store is about to free; an estimate. After remove(), it is not 0 until free_bytes shows the
   // result.
   uint64_t freeing_bytes = 0;
+  uint64_t saved_bytes = 0;  // by compressed segments; an estimate
   uint64_t chunks = 0;
   uint32_t stores = 1;
   uint32_t stores_failed = 0;

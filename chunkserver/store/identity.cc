@@ -13,12 +13,18 @@ namespace {
 constexpr std::string_view kFile = "/IDENTITY";
 constexpr std::string_view kIndexKey = "index ";
 constexpr std::string_view kMagic = "cairn chunk store";
+constexpr uint32_t kIndexFormat = 2;
+constexpr uint32_t kCompressedFormat = 3;
+
+uint32_t format_of(const StoreIdentity& identity) {
+  if (identity.compressed) return kCompressedFormat;
+  return identity.index.empty() ? 1 : kIndexFormat;
+}
 
 // Lines of "key value"; the last one is the checksum of all before it.
 std::string text_of(const StoreIdentity& identity) {
   std::string text = fmt::format("{}\nformat {}\ncluster {:016x}\nserver {:016x}\nstore {:016x}\n", kMagic,
-                                 identity.index.empty() ? 1 : kStoreFormat, identity.cluster.value,
-                                 identity.server.value, identity.store_id);
+                                 format_of(identity), identity.cluster.value, identity.server.value, identity.store_id);
   if (!identity.index.empty()) text += fmt::format("{}{}\n", kIndexKey, identity.index);
   for (ServerId server : identity.formerly)
     text += fmt::format("formerly {:016x}\n", server.value);
@@ -94,7 +100,8 @@ Result<std::optional<StoreIdentity>> read_identity(Disk& disk, const std::string
   if (!cluster || !server || !store) return damaged;
   StoreIdentity identity{
       .cluster = ClusterId(*cluster), .server = ServerId(*server), .store_id = *store, .formerly = {}};
-  if (*format == kStoreFormat) {
+  identity.compressed = *format == kCompressedFormat;
+  if (*format == kIndexFormat || (identity.compressed && text.starts_with(kIndexKey))) {
     const std::string_view line = take_line(text).value_or("");
     if (!line.starts_with(kIndexKey) || line == kIndexKey) return damaged;
     identity.index = line.substr(kIndexKey.size());

@@ -11,8 +11,9 @@
 
 namespace cairn {
 
-// Only a directory whose index is elsewhere has format 2, so that older releases still open all others.
-inline constexpr uint32_t kStoreFormat = 2;
+// A directory has the lowest format that it needs, so that older releases still open it: 2 if its index is elsewhere,
+// and 3 if it may have compressed segments.
+inline constexpr uint32_t kStoreFormat = 3;
 
 // The directory that contains the index (kv/) of this data directory.
 inline std::string index_home(const std::string& folder, const StoreIdentity& identity) {

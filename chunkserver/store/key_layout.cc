@@ -5,6 +5,7 @@ namespace {
 
 constexpr uint8_t kRecordFormat = 1;
 constexpr uint8_t kSegmentFormat = 2;  // 1: without dead blocks
+constexpr uint8_t kTriedSegmentFormat = 3;  // only for segments that the compressor has tried
 
 Result<void> check_format(ByteReader& reader, std::string_view what, uint8_t newest = kRecordFormat) {
   uint8_t format = reader.u8();
@@ -66,6 +67,10 @@ std::string starts() {
 }
 std::string note() {
   return prefix(kNoteLetter);
+}
+
+std::string plain_bodies() {
+  return prefix(kPlainBodiesLetter);
 }
 
 std::string fence() {
@@ -194,23 +199,32 @@ Result<StoredChunkRecord> StoredChunkRecord::decode(std::string_view in) {
 
 std::string SegmentRecord::encode() const {
   ByteWriter out;
-  out.u8(kSegmentFormat);
+  const bool tried = incompressible || compressed();
+  out.u8(tried ? kTriedSegmentFormat : kSegmentFormat);
   out.varint(live_blocks);
   out.varint(shared_ranges);
   out.u8(closed ? 1 : 0);
   out.varint(dead_blocks);
+  if (!tried) return out.take();
+  out.varint(compressed_bytes);
+  out.varint(compressed_blocks);
   return out.take();
 }
 
 Result<SegmentRecord> SegmentRecord::decode(std::string_view in) {
   ByteReader reader(in);
-  Result<void> format = check_format(reader, "segment record", kSegmentFormat);
+  Result<void> format = check_format(reader, "segment record", kTriedSegmentFormat);
   if (!format) return format.error();
   SegmentRecord out;
   out.live_blocks = static_cast<uint32_t>(reader.varint());
   out.shared_ranges = static_cast<uint32_t>(reader.varint());
   out.closed = reader.u8() != 0;
   if (static_cast<uint8_t>(in.front()) >= kSegmentFormat) out.dead_blocks = static_cast<uint32_t>(reader.varint());
+  if (static_cast<uint8_t>(in.front()) >= kTriedSegmentFormat) {
+    out.compressed_bytes = static_cast<uint32_t>(reader.varint());
+    out.compressed_blocks = static_cast<uint32_t>(reader.varint());
+    out.incompressible = !out.compressed();
+  }
   return if_complete(reader, "segment record", out);
 }
 

@@ -5,12 +5,14 @@
 // Pure.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
 
 #include "chunkserver/store/chunk_store.h"
 #include "chunkserver/store/extent_map.h"
+#include "chunkserver/store/log/segment_names.h"
 #include "common/base/bytes.h"
 #include "common/base/ids.h"
 #include "common/base/result.h"
@@ -30,6 +32,7 @@ inline constexpr char kFreedLetter = 'f';
 inline constexpr char kStartsLetter = 'g';
 inline constexpr char kFenceLetter = 'h';
 inline constexpr char kInlineLetter = 'i';
+inline constexpr char kPlainBodiesLetter = 'k';
 inline constexpr char kSharedLetter = 'n';
 inline constexpr char kUserLetter = 'r';
 inline constexpr char kSegmentLetter = 's';
@@ -45,6 +48,7 @@ std::string freed(LogPlace place);                                // -> number o
 // all small data that was erased for the next key.
 std::string fence();
 std::string inline_block(BodyId body, uint32_t block);            // -> the block's bytes without trailing zeros
+std::string plain_bodies();                                       // -> u64: index_compressor.h
 std::string shared(LogPlace place);                               // -> SharedRecord
 std::string user(uint32_t segment, BodyId body, uint32_t group);  // -> chunk: this group has blocks in that segment
 std::string segment(uint32_t segment);                            // -> SegmentRecord
@@ -109,6 +113,17 @@ struct SegmentRecord {
   uint32_t shared_ranges = 0;
   bool closed = false;       // gets no more writes; each block is live, a hole, or counted as dead
   uint32_t dead_blocks = 0;  // take space on the disk, but are not referenced
+  // The next three need a directory with StoreIdentity::compressed.
+  bool incompressible = false;     // it stays plain for good
+  uint32_t compressed_bytes = 0;   // the size of its compressed file; 0: it is plain
+  uint32_t compressed_blocks = 0;  // the blocks of data that this file had when it was written
+
+  bool compressed() const { return compressed_bytes > 0; }
+  SegmentForm form() const { return compressed() ? SegmentForm::kCompressed : SegmentForm::kPlain; }
+  // The space that so many of its blocks take on average.
+  uint64_t stored_bytes(uint64_t blocks) const {
+    return compressed() ? blocks * compressed_bytes / std::max(compressed_blocks, 1U) : blocks * kBlockSizeBytes;
+  }
 
   std::string encode() const;
   static Result<SegmentRecord> decode(std::string_view in);

@@ -22,6 +22,7 @@ Task<Result<std::unique_ptr<ChunkStore>>> ChunkStore::open(World& world, StoreOp
     parts.space.watch_index(home, SpaceAccount(options.reserve_bytes * options.indexes_beside, options.indexes_beside));
   Result<void> sampled = co_await parts.space.sample();
   if (!sampled) co_return sampled.error();
+  if (parts.compression) parts.compression->start();
   log_info("store.opened", "directory={} chunks={} segments={} boot={}", options.folder, parts.numbers.chunks(),
            parts.log.segments().size(), parts.numbers.boot());
   std::unique_ptr<ChunkStore> opened = std::move(store);
@@ -88,9 +89,14 @@ StoreSpace KvChunkStore::space() {
   out.parts_apart = part_watch_.apart();
   // Dead data counts as free, because it is reclaimed when space is needed.
   out.free_bytes = parts_.space.free_bytes() + parts_.log.dead_bytes();
-  if (identity_.index.empty()) out.free_bytes += parts_.merger.reclaimable_bytes();
+  // Erased records count with their plain size.
+  if (identity_.index.empty() && !identity_.compressed) out.free_bytes += parts_.merger.reclaimable_bytes();
   if (parts_.space.index_is_full()) out.free_bytes = 0;
   out.freeing_bytes = parts_.purger.queued_bytes() + parts_.reclaimer.freeing_bytes();
+  if (parts_.compression) {
+    out.freeing_bytes += parts_.compression->segments.freeing_bytes();
+    out.saved_bytes = parts_.compression->segments.saved_bytes();
+  }
   if (parts_.space.outdated()) parts_.reclaimer.kick();
   return out;
 }
@@ -116,7 +122,10 @@ std::vector<DiskReport> KvChunkStore::disk_reports() {
            .device = disk_.device,
            .filesystem = disk_.filesystem,
            .members = disk_.members,
-           .kind = disk_work().hard_disk ? "hdd" : "flash"}};
+           .kind = disk_work().hard_disk ? "hdd" : "flash",
+           .compresses = parts_.compression && parts_.compression->is_on,
+           .saved_bytes = own.saved_bytes,
+           .uncompressed_bytes = parts_.compression ? parts_.compression->segments.waiting_bytes() : 0}};
 }
 
 Task<Result<void>> KvChunkStore::drain_disk(std::string folder, bool) {

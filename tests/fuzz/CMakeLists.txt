@@ -9,6 +9,8 @@ cairn_fuzzer(frame_fuzz SOURCES frame_fuzz.cc CORPUS corpus/frame DEPS cairn::rp
 cairn_fuzzer(master_disk_fuzz SOURCES master_disk_fuzz.cc CORPUS corpus/master_disk
   DEPS cairn::master_core cairn::master_events cairn::master_consensus cairn::master_namespace)
 cairn_fuzzer(chunk_disk_fuzz SOURCES chunk_disk_fuzz.cc CORPUS corpus/chunk_disk DEPS cairn::chunk_agent cairn::chunk_store)
+cairn_fuzzer(compressed_segment_fuzz SOURCES compressed_segment_fuzz.cc CORPUS corpus/compressed_segment
+  DEPS cairn::chunk_store cairn::sim_world)
 cairn_fuzzer(cache_disk_fuzz SOURCES cache_disk_fuzz.cc CORPUS corpus/cache_disk DEPS cairn::client cairn::sim_world)
 cairn_fuzzer(user_input_fuzz
   SOURCES user_input_fuzz.cc ${PROJECT_SOURCE_DIR}/fs/admin/setup/join_token.cc ${PROJECT_SOURCE_DIR}/fs/cli/mount_words.cc

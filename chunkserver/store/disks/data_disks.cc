@@ -277,6 +277,7 @@ StoreSpace DataDisks::space() {
       sum.free_bytes += one.free_bytes;
       sum.freeing_bytes += one.freeing_bytes;
     }
+    sum.saved_bytes += one.saved_bytes;
     sum.chunks += one.chunks;
     ++sum.stores;
   }

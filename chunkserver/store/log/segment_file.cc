@@ -3,6 +3,8 @@
 #include <cstring>
 #include <utility>
 
+#include "chunkserver/store/log/compressed_file.h"
+#include "chunkserver/store/log/segment_names.h"
 #include "common/base/log.h"
 
 namespace cairn {
@@ -59,10 +61,15 @@ Result<void> replace_segment(Disk& disk, File& from, uint64_t size, const std::s
 
 }  // namespace
 
+Result<std::unique_ptr<File>> open_segment(Disk& disk, const std::string& path, OpenFlags flags) {
+  const bool compressed = segment_form(path) == SegmentForm::kCompressed;
+  return compressed ? CompressedFile::open(disk, path, flags) : disk.open(path, flags);
+}
+
 Result<SegmentFile::FilePtr> SegmentFile::writer() {
   std::unique_lock lock(mutex_);
   if (!no_direct_ && !direct_) {
-    Result<std::unique_ptr<File>> opened = disk_.open(path_, {.direct = true});
+    Result<std::unique_ptr<File>> opened = open_segment(disk_, path_, {.direct = true});
     if (buffered_ && buffered_->has_lost_name()) return buffered_;  // never use two different files
     no_direct_ = opened.failed_with(ErrorCode::kInvalid) || opened.failed_with(ErrorCode::kNotSupported);
     if (!opened && !no_direct_) return opened.error();
@@ -76,7 +83,7 @@ Result<SegmentFile::FilePtr> SegmentFile::writer() {
 Result<SegmentFile::FilePtr> SegmentFile::reader() {
   std::scoped_lock lock(mutex_);
   if (!buffered_) {
-    Result<std::unique_ptr<File>> opened = disk_.open(path_, {});
+    Result<std::unique_ptr<File>> opened = open_segment(disk_, path_, {});
     if (!opened) return opened.error();
     buffered_ = std::move(*opened);
   }
@@ -116,6 +123,7 @@ Result<void> SegmentFile::read(uint32_t block, std::span<std::byte> out, bool pa
   if (file.failed_with(ErrorCode::kNotFound)) return Error(ErrorCode::kIo, path_ + " is missing");
   if (!file) return file.error();
   Result<size_t> got = (*file)->read(block * kBlockSizeBytes, out);
+  if (got.failed_with(ErrorCode::kCorrupt)) damaged_ = true;
   if (!got) return got.error();
   if (*got != out.size()) return Error(ErrorCode::kIo, path_ + " is truncated: it ends before its last extent");
   return {};
@@ -123,10 +131,8 @@ Result<void> SegmentFile::read(uint32_t block, std::span<std::byte> out, bool pa
 
 bool SegmentFile::try_read(uint32_t block, std::span<std::byte> out) {
   FilePtr file;
-  {
-    std::scoped_lock lock(mutex_);
-    file = buffered_;
-  }
+  // Opening a compressed file reads from the disk, so the event loop must not wait for the mutex.
+  if (const std::unique_lock lock(mutex_, std::try_to_lock); lock) file = buffered_;
   if (!file) return false;
   Result<size_t> got = file->read_cached(block * kBlockSizeBytes, out);
   return got && *got == out.size();
@@ -193,14 +199,15 @@ bool SegmentFile::has_lost_name() {
 Result<void> SegmentFile::put_back() {
   const std::scoped_lock unchanged(content_mutex_);
   if (!has_lost_name()) return {};  // another thread was faster
-  const FilePtr file = held();
-  const Result<uint64_t> size = file->size();
+  const FilePtr open = held();
+  File& file = segment_form(path_) == SegmentForm::kCompressed ? static_cast<CompressedFile&>(*open).stored() : *open;
+  const Result<uint64_t> size = file.size();
   if (!size) return size.error();
   const Result<uint64_t> other_size = disk_.file_size(path_);
   const bool copies = created_ || !other_size || *other_size < *size;
-  Result<void> done = copies ? replace_segment(disk_, *file, *size, path_) : Result<void>();
+  Result<void> done = copies ? replace_segment(disk_, file, *size, path_) : Result<void>();
   if (done) done = disk_.sync_folder(parent_folder(path_));
-  Result<std::unique_ptr<File>> opened = done ? disk_.open(path_, {}) : done.error();
+  Result<std::unique_ptr<File>> opened = done ? open_segment(disk_, path_, {}) : done.error();
   if (!opened) return opened.error().in(path_ + " was removed or replaced, and cannot be put back");
   log_warning("store.segment_put_back", "path={} copied={}", path_, copies);
   const std::scoped_lock lock(mutex_);

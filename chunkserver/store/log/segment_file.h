@@ -1,7 +1,9 @@
 // SegmentFile is one file of the value log. It is opened on first use: for direct writes (O_DIRECT, or buffered if the
-// disk does not support it) and for reads through the page cache. Thread-safe. The Disk must outlive it.
+// disk does not support it) and for reads through the page cache. A compressed file, which its path identifies, can
+// only be read and punched. Thread-safe. The Disk must outlive it.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -15,6 +17,9 @@
 #include "common/runtime/disk.h"
 
 namespace cairn {
+
+// Opens a segment in the form that its path names. Offsets are always those of the plain file.
+Result<std::unique_ptr<File>> open_segment(Disk& disk, const std::string& path, OpenFlags flags);
 
 class SegmentFile {
  public:
@@ -41,6 +46,8 @@ class SegmentFile {
   // Never extends the file: that would hide a loss.
   Result<void> truncate(uint32_t blocks);
 
+  // Whether a read has found a compressed file damaged.
+  bool is_damaged() const { return damaged_; }
   // Whether the file is open, and was removed or replaced since.
   bool has_lost_name();
   // If so, copies the open file back to its path, durably. Writes wait meanwhile. The caller must keep the store from
@@ -62,6 +69,7 @@ class SegmentFile {
   FilePtr buffered_;
   bool no_direct_ = false;
   bool created_ = false;  // by this object, so a copy may lack writes
+  std::atomic<bool> damaged_ = false;
 };
 
 }  // namespace cairn

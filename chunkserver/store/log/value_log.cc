@@ -1,16 +1,14 @@
 #include "chunkserver/store/log/value_log.h"
 
 #include <algorithm>
-#include <charconv>
-#include <fmt/format.h>
 
+#include "chunkserver/store/log/compressed_format.h"
 #include "common/base/check.h"
 #include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
 
-constexpr std::string_view kSuffix = ".log";
 constexpr size_t kWritesAtOnce = 3;
 constexpr Duration kGiveWay = std::chrono::milliseconds(200);
 
@@ -20,6 +18,13 @@ Task<Result<void>> run_patiently(World& world, BlockingPool& pool, F job) {
   return despite_shortage(world.executor(), world.clock(), [&pool, shared = std::make_shared<F>(std::move(job))] {
     return pool.run([shared] { return (*shared)(); });
   });
+}
+
+// May be empty.
+LogRange whole_units_of(LogRange range) {
+  const uint32_t first = units_for(range.place.block) * kUnitBlocks;
+  const uint32_t end = (range.place.block + range.blocks) / kUnitBlocks * kUnitBlocks;
+  return {{range.place.segment, first}, first < end ? end - first : 0};
 }
 
 }  // namespace
@@ -38,18 +43,6 @@ ValueLog::ValueLog(World& world, std::string folder, uint64_t segment_size_bytes
   CHECK(segment_blocks_ > 0);
 }
 
-std::string segment_path(const std::string& folder, uint32_t segment) {
-  return fmt::format("{}/{:08x}{}", folder, segment, kSuffix);
-}
-
-std::optional<uint32_t> segment_number(const std::string& name) {
-  if (name.size() != 8 + kSuffix.size() || !name.ends_with(kSuffix)) return std::nullopt;
-  uint32_t number = 0;
-  auto [end, error] = std::from_chars(name.data(), name.data() + 8, number, 16);
-  if (error != std::errc() || end != name.data() + 8 || number == 0) return std::nullopt;
-  return number;
-}
-
 uint32_t ValueLog::max_run_blocks() const {
   return std::min(kMaxLogRunBlocks, segment_blocks_);
 }
@@ -57,11 +50,10 @@ uint32_t ValueLog::max_run_blocks() const {
 void ValueLog::add_recovered(uint32_t number, SegmentRecord record) {
   auto segment = std::make_shared<Segment>(world_.executor());
   segment->number = number;
-  segment->file = std::make_shared<SegmentFile>(world_.disk(), path_of(number));
+  segment->file = std::make_shared<SegmentFile>(world_.disk(), segment_path(folder_, number, record.form()));
   segment->record = record;
   segment->live_blocks = record.live_blocks;
-  segment->dead_blocks = record.dead_blocks;
-  dead_blocks_ += record.dead_blocks;
+  add_dead(*segment, record.dead_blocks);
   if (is_mostly_holes(*segment)) mostly_holes_.insert(number);
   segments_[number] = std::move(segment);
 }
@@ -69,6 +61,11 @@ void ValueLog::add_recovered(uint32_t number, SegmentRecord record) {
 ValueLog::SegmentPtr ValueLog::find(uint32_t segment) const {
   auto it = segments_.find(segment);
   return it == segments_.end() ? nullptr : it->second;
+}
+
+std::string ValueLog::path_of(uint32_t segment) const {
+  const SegmentPtr found = find(segment);
+  return found ? found->file->path() : segment_path(folder_, segment);
 }
 
 // ---- writing
@@ -275,16 +272,20 @@ std::vector<ValueLog::SegmentPtr> ValueLog::take_changed() {
 
 // ---- reclaiming
 
-// The segment's record counts the range as dead until it is a hole.
-void ValueLog::died(Segment& segment, Hole range) {
-  uint32_t blocks = range.range.blocks;
+void ValueLog::add_dead(Segment& segment, uint32_t blocks) {
+  segment.dead_blocks += blocks;
+  if (!segment.record.compressed()) dead_blocks_ += blocks;
+}
+
+// The segment's record counts the range as dead until it is a hole. In a compressed segment, only whole units can
+// become holes.
+void ValueLog::died(Segment& segment, Hole hole) {
+  const uint32_t blocks = hole.range.blocks;
   waiting_.insert(segment.number);
-  if (blocks >= hole_blocks_min(keeps_extents_, hard_disk_)) {
-    to_punch_[segment.number].push_back(range);
-  } else {
-    segment.dead_blocks += blocks;
-    dead_blocks_ += blocks;
-  }
+  if (segment.record.compressed()) hole.range = whole_units_of(hole.range);
+  if (blocks < hole_blocks_min(keeps_extents_, hard_disk_)) hole.range.blocks = 0;
+  if (hole.range.blocks > 0) to_punch_[segment.number].push_back(hole);
+  add_dead(segment, blocks - hole.range.blocks);
 }
 
 void ValueLog::free(const std::vector<LogRange>& ranges) {
@@ -304,8 +305,7 @@ void ValueLog::free_unknown(uint32_t number, uint32_t blocks) {
   if (!segment) return;
   segment->live_blocks -= blocks;
   segment->freed_in = epoch_++;
-  segment->dead_blocks += blocks;
-  dead_blocks_ += blocks;
+  add_dead(*segment, blocks);
   waiting_.insert(number);
 }
 
@@ -337,7 +337,7 @@ uint64_t ValueLog::unpunched_bytes() const {
 }
 
 uint32_t ValueLog::take_dead(Segment& segment) {
-  dead_blocks_ -= segment.dead_blocks;
+  if (!segment.record.compressed()) dead_blocks_ -= segment.dead_blocks;
   return std::exchange(segment.dead_blocks, 0);
 }
 
@@ -349,9 +349,26 @@ void ValueLog::punched(const SegmentPtr& segment, uint32_t blocks) {
 }
 
 void ValueLog::still_dead(const SegmentPtr& segment, uint32_t blocks) {
-  if (find(segment->number) != segment) return;
-  segment->dead_blocks += blocks;
-  dead_blocks_ += blocks;
+  if (find(segment->number) == segment) add_dead(*segment, blocks);
+}
+
+void ValueLog::use_compressed(const SegmentPtr& segment, uint32_t file_bytes, uint32_t blocks) {
+  const uint32_t dead = take_dead(*segment);
+  segment->record.compressed_bytes = file_bytes;
+  segment->record.compressed_blocks = blocks;
+  segment->file =
+      std::make_shared<SegmentFile>(world_.disk(), segment_path(folder_, segment->number, SegmentForm::kCompressed));
+  add_dead(*segment, dead);
+  changed(segment);
+  const auto waiting = to_punch_.extract(segment->number);
+  if (waiting.empty()) return;
+  for (const Hole& hole : waiting.mapped())
+    died(*segment, hole);
+}
+
+void ValueLog::leave_plain(const SegmentPtr& segment) {
+  segment->record.incompressible = true;
+  changed(segment);
 }
 
 bool ValueLog::removable(const Segment& segment) const {
@@ -361,7 +378,7 @@ bool ValueLog::removable(const Segment& segment) const {
 }
 
 void ValueLog::remove(Segment& segment) {
-  dead_blocks_ -= segment.dead_blocks;
+  (void)take_dead(segment);
   to_punch_.erase(segment.number);
   waiting_.erase(segment.number);
   mostly_holes_.erase(segment.number);
@@ -378,10 +395,11 @@ std::vector<LogRange> ValueLog::take_holes(const Segment& segment, uint64_t& blo
   for (Hole& hole : holes->second) {
     const bool written = segment.writes_running.empty() || *segment.writes_running.begin() > hole.after_write;
     if (!written || !unread_since(hole.epoch)) continue;
-    const auto blocks = static_cast<uint32_t>(std::min<uint64_t>(hole.range.blocks, blocks_left));
+    auto blocks = static_cast<uint32_t>(std::min<uint64_t>(hole.range.blocks, blocks_left));
+    if (segment.record.compressed()) blocks = std::min(hole.range.blocks, units_for(blocks) * kUnitBlocks);
     taken.push_back({hole.range.place, blocks});
     hole.range = {hole.range.place.plus(blocks), hole.range.blocks - blocks};
-    blocks_left -= blocks;
+    blocks_left -= std::min<uint64_t>(blocks_left, blocks);
     if (blocks_left == 0) break;
   }
   std::erase_if(holes->second, [](const Hole& hole) { return hole.range.blocks == 0; });
@@ -394,6 +412,7 @@ std::vector<ValueLog::Round> ValueLog::choose(uint64_t blocks_left) {
   std::vector<uint32_t> numbers(waiting_.begin(), waiting_.end());
   for (uint32_t number : numbers) {
     SegmentPtr segment = find(number);
+    if (segment->rewriting) continue;
     Round round{.segment = segment, .file = segment->file, .holes = {}};
     if (removable(*segment) && unpunched_blocks(number) <= blocks_left) {
       blocks_left -= unpunched_blocks(number);
@@ -413,7 +432,9 @@ std::vector<ValueLog::Round> ValueLog::choose(uint64_t blocks_left) {
 bool ValueLog::is_mostly_holes(const Segment& segment) const {
   const SegmentRecord& record = segment.record;
   if (!record.closed || record.shared_ranges > 0 || record.live_blocks == 0) return false;
-  return uint64_t{record.live_blocks} * kCleanBelow < segment_blocks_;
+  // Moved blocks are expanded, so they could take more space than the whole compressed segment has had.
+  constexpr uint64_t kCleanCompressedBelow = 32;
+  return record.live_blocks * (record.compressed() ? kCleanCompressedBelow : kCleanBelow) < segment_blocks_;
 }
 
 // A large disk has too many segments to look at all of them.
@@ -431,7 +452,7 @@ uint32_t ValueLog::most_dead() const {
   uint32_t worst = 0;
   uint32_t most = 0;
   for (const auto& [number, segment] : segments_) {
-    if (!segment->record.closed || segment->named_in >= batches_ || segment->dead_blocks <= most) continue;
+    if (segment->dead_blocks <= most || !is_settled(*segment) || segment->record.compressed()) continue;
     worst = number;
     most = segment->dead_blocks;
   }
@@ -460,6 +481,7 @@ void ValueLog::close_finished() {
                     segment->uncommitted_blocks == 0 && segment->writes_running.empty();
     if (finished && !segment->record.closed) {
       segment->record.closed = true;
+      segment->closed_at = world_.clock().now();
       changed(segment);
     }
     bool emptied = !segment->active && segment->live_blocks == 0;

@@ -5,7 +5,8 @@
 // (DiskSpace::keeps_extents), all ranges count as short.
 //
 // A block is live while an extent refers to it, and then dead until it becomes a hole. A segment is active, then
-// retired (no more allocations), then closed (all its blocks are committed or freed).
+// retired (no more allocations), then closed (all its blocks are committed or freed). A compressed file may replace
+// that of a closed segment (compression/); all blocks keep their places.
 //
 // It counts the references to the blocks of each segment; the store saves the counts in the same batch as the extents.
 // A block is reclaimed when a synced batch has removed its last reference, and no read that may need it and no write to
@@ -27,6 +28,7 @@
 #include "chunkserver/store/extent_map.h"
 #include "chunkserver/store/key_layout.h"
 #include "chunkserver/store/log/segment_file.h"
+#include "chunkserver/store/log/segment_names.h"
 #include "chunkserver/store/log/shared_ranges.h"
 #include "common/base/result.h"
 #include "common/runtime/sync.h"
@@ -48,10 +50,6 @@ constexpr uint32_t hole_blocks_min(bool keeps_extents, bool hard_disk = false) {
   return hard_disk ? kHardDiskHoleBlocksMin : kHoleBlocksMin;
 }
 
-std::string segment_path(const std::string& folder, uint32_t segment);
-// None if this is not the name of a segment's file.
-std::optional<uint32_t> segment_number(const std::string& name);
-
 class ValueLog {
  public:
   struct Segment {
@@ -65,7 +63,9 @@ class ValueLog {
     uint64_t freed_in = 0;               // the newest epoch in which blocks died: earlier reads may still need them
     uint64_t named_in = 0;               // the newest batch that added references; durable if below batches_
     std::optional<SharedRanges> shared;  // none: not loaded (record.shared_ranges > 0)
+    bool rewriting = false;              // SegmentRewriter is replacing its file: holes and removal wait
     // Only for segments created by this process:
+    std::optional<TimePoint> closed_at;
     bool active = false;
     bool retired = false;             // was active; the unused rest can be cut off
     uint32_t end_block = 0;           // allocated up to here
@@ -87,7 +87,7 @@ class ValueLog {
            bool keeps_extents = false, bool hard_disk = false);
 
   const std::string& folder() const { return folder_; }
-  std::string path_of(uint32_t segment) const { return segment_path(folder_, segment); }
+  std::string path_of(uint32_t segment) const;
   uint32_t segment_blocks() const { return segment_blocks_; }
   bool keeps_extents() const { return keeps_extents_; }
   bool hard_disk() const { return hard_disk_; }
@@ -151,17 +151,25 @@ class ValueLog {
   bool has_work() const { return !waiting_.empty(); }
   // Dead data in long ranges, which waits for reclaim().
   uint64_t unpunched_bytes() const;
-  // Dead data in short ranges, which still takes disk space.
+  // Dead data in short ranges of plain segments, which still takes disk space.
   uint64_t dead_bytes() const { return dead_blocks_ * kBlockSizeBytes; }
   // A closed segment that consists mostly of holes and is not shared, for the cleaner. 0: none.
   uint32_t mostly_holes() const;
-  // The closed segment with the most dead data in short ranges, among those whose references are all durable. 0: none.
+  // Whether a search of the store's records finds all live blocks of the segment, and its file is not being replaced.
+  bool is_settled(const Segment& segment) const {
+    return segment.record.closed && segment.named_in < batches_ && !segment.rewriting;
+  }
+  // The settled, plain segment with the most dead data in short ranges. 0: none.
   uint32_t most_dead() const;
   // To turn a segment's short ranges into holes, call take_dead() before, and punched() with its result afterwards.
   uint32_t take_dead(Segment& segment);
   void punched(const SegmentPtr& segment, uint32_t blocks);
   // Instead of punched(), after a failure.
   void still_dead(const SegmentPtr& segment, uint32_t blocks);
+  // The segment has a new compressed file, which is durable, and contains so many blocks of data.
+  void use_compressed(const SegmentPtr& segment, uint32_t file_bytes, uint32_t blocks);
+  // Records that compressing the segment saves too little.
+  void leave_plain(const SegmentPtr& segment);
   // Call it after removing or rewriting segments, so that writers can use the space.
   Task<void> show_freed_space();
   // The same as a blocking function, for a pool.
@@ -202,7 +210,8 @@ class ValueLog {
   };
   void changed(const SegmentPtr& segment);
   bool is_mostly_holes(const Segment& segment) const;
-  void died(Segment& segment, Hole range);
+  void add_dead(Segment& segment, uint32_t blocks);
+  void died(Segment& segment, Hole hole);
   bool unread_since(uint64_t epoch) const { return pins_.empty() || pins_.begin()->first > epoch; }
   bool removable(const Segment& segment) const;
   void remove(Segment& segment);
@@ -231,7 +240,7 @@ class ValueLog {
   std::set<uint32_t> mostly_holes_;                 // as of the last batch
   std::set<uint32_t> waiting_;                      // segments that may have something to reclaim
   std::map<uint32_t, std::vector<Hole>> to_punch_;  // by segment
-  uint64_t dead_blocks_ = 0;                        // of all segments
+  uint64_t dead_blocks_ = 0;                        // of all plain segments
   uint64_t batches_ = 1;                            // number of the batch that is being built
   // Grows with each free() and wait_for_readers(). A pin protects the blocks that die in its epoch or later.
   uint64_t epoch_ = 1;

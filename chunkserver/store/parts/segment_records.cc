@@ -87,6 +87,10 @@ Task<Result<void>> SegmentRecords::punch_dead(uint32_t number) {
   }
   co_await log_.wait_for_readers();
   if (log_.find(number) != segment) co_return Result<void>{};
+  if (segment->rewriting || segment->record.compressed()) {
+    log_.still_dead(segment, dead);
+    co_return Result<void>{};
+  }
   auto free_gaps = [file = segment->file, live = std::move(*live), rewrites = log_.keeps_extents(),
                     show = log_.freed_space_shower()]() -> Result<void> {
     if (Result<uint32_t> made = make_holes(*file, live, 1); !made) return made.error();

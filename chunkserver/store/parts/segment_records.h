@@ -36,7 +36,7 @@ class SegmentRecords {
   // One pass of ValueLog::reclaim(). The next batch erases the records of the removed segments.
   Task<Result<void>> reclaim(uint64_t bytes_max = UINT64_MAX);
   // Turns all dead ranges of the segment into holes, and rewrites the rest if the disk keeps extents. Does nothing for
-  // segment 0.
+  // segment 0, and for one that is compressed meanwhile.
   Task<Result<void>> punch_dead(uint32_t segment);
 
  private:

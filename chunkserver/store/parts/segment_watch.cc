@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "chunkserver/store/log/segment_content.h"
@@ -19,9 +20,26 @@ constexpr int kSearchTimePart = 50;  // searches without a sign of a loss take t
 constexpr Duration kRepeatPauseMax = std::chrono::hours(1);
 constexpr uint64_t kLossesPerSecond = 4096;  // the agent's list of damaged chunks has a limit
 
-// The whole blocks of a file; 0 if it is missing. Blocks.
-Result<uint64_t> blocks_in_file(Disk& disk, const std::string& path) {
-  const Result<uint64_t> bytes = disk.file_size(path);
+constexpr uint64_t kAllBlocks = UINT32_MAX;
+
+Result<uint64_t> plain_size(Disk& disk, const std::string& path) {
+  const Result<std::unique_ptr<File>> file = open_segment(disk, path, {.read_only = true});
+  return file ? (*file)->size() : file.error();
+}
+
+// 0 for a plain segment. No file has the result if the tables must be read, because they may be damaged.
+uint64_t intact_size(const ValueLog::Segment& segment) {
+  return segment.record.compressed() && segment.file->is_damaged() ? UINT64_MAX : segment.record.compressed_bytes;
+}
+
+// The whole blocks of a file; 0 if it is missing. `compressed_bytes`: from intact_size(). A compressed file of this
+// size is not opened. Blocks.
+Result<uint64_t> blocks_in_file(Disk& disk, const std::string& path, uint64_t compressed_bytes) {
+  Result<uint64_t> bytes = disk.file_size(path);
+  if (bytes && compressed_bytes > 0) {
+    if (*bytes == compressed_bytes) return kAllBlocks;
+    bytes = plain_size(disk, path);
+  }
   if (bytes) return *bytes / kBlockSizeBytes;
   if (!bytes.failed_with(ErrorCode::kNotFound)) return bytes.error();
   const Result<bool> has_folder = disk.exists(parent_folder(path));
@@ -42,8 +60,8 @@ struct SegmentLoss {
   bool nameless = false;             // as SegmentFile::has_lost_name()
 };
 
-// Leaves damaged records to the scrubber. Blocks.
-Result<SegmentLoss> find_loss(KvIterator& view, uint32_t segment, uint64_t file_blocks) {
+// The blocks [file_blocks, end) are lost. Leaves damaged records to the scrubber. Blocks.
+Result<SegmentLoss> find_loss(KvIterator& view, uint32_t segment, uint64_t file_blocks, uint64_t end = UINT64_MAX) {
   const Result<std::vector<SegmentUser>> users = users_of(view, segment);
   if (!users) return users.error();
   SegmentLoss loss{file_blocks, {}};
@@ -52,7 +70,8 @@ Result<SegmentLoss> find_loss(KvIterator& view, uint32_t segment, uint64_t file_
     const Result<ExtentGroup> extents = read_extents(view, user.body, user.group);
     for (uint32_t i = 0; extents && i < kBlocksPerGroup; ++i) {
       const BlockEntry& entry = extents->at(i);
-      if (entry.kind == BlockKind::kLog && entry.place.segment == segment && entry.place.block >= file_blocks)
+      const bool is_here = entry.kind == BlockKind::kLog && entry.place.segment == segment;
+      if (is_here && entry.place.block >= file_blocks && entry.place.block < end)
         loss.copies.try_emplace(user.body, user.chunk);
     }
   }
@@ -102,15 +121,17 @@ Task<void> SegmentWatch::run() {
 
 Task<void> SegmentWatch::check(std::vector<uint32_t> segments, Duration spare) {
   using Sizes = std::vector<std::pair<uint32_t, uint64_t>>;
-  std::vector<std::pair<uint32_t, std::weak_ptr<SegmentFile>>> files;
+  std::vector<std::tuple<uint32_t, uint64_t, std::weak_ptr<SegmentFile>>> files;
   for (const uint32_t number : segments) {
-    if (const ValueLog::SegmentPtr segment = log_.find(number)) files.emplace_back(number, segment->file);
+    if (const ValueLog::SegmentPtr segment = log_.find(number))
+      files.emplace_back(number, intact_size(*segment), segment->file);
   }
   auto measure = [&disk = disk_, folder = log_.folder(), files = std::move(files)]() -> Result<Sizes> {
     Sizes sizes;
-    for (const auto& [number, file] : files)  // after an error, search() tries again
-      sizes.emplace_back(number,
-                         is_nameless(file) ? 0 : blocks_in_file(disk, segment_path(folder, number)).value_or(0));
+    for (const auto& [number, size, file] : files) {  // after an error, search() tries again
+      const std::string path = segment_path(folder, number, size == 0 ? SegmentForm::kPlain : SegmentForm::kCompressed);
+      sizes.emplace_back(number, is_nameless(file) ? 0 : blocks_in_file(disk, path, size).value_or(0));
+    }
     return sizes;
   };
   const Result<Sizes> sizes = co_await pool_.run(std::move(measure));
@@ -134,14 +155,15 @@ Task<void> SegmentWatch::search(uint32_t number) {
   Watched& watched = watched_[number];  // only run() erases it
   if (tasks_.clock().now() < watched.again_at || !health_.usable()) co_return;
   const ValueLog::SegmentPtr segment = log_.find(number);
+  if (segment && segment->rewriting) co_return;  // its file loses its name on purpose
   const bool is_final = segment && (segment->record.closed || (!segment->active && !segment->retired));
   const std::string path = log_.path_of(number);
   // The order is pin, view, size: all blocks of the view were written before, and none is freed meanwhile.
   ValueLog::Pin pin = log_.pin();
   const std::weak_ptr<SegmentFile> file = segment ? segment->file : nullptr;
-  auto find = [&disk = disk_, path, number, file,
+  auto find = [&disk = disk_, path, number, file, compressed_bytes = segment ? intact_size(*segment) : 0,
                in_use = segment != nullptr](KvIterator& view) -> Result<SegmentLoss> {
-    const Result<uint64_t> blocks = in_use ? blocks_in_file(disk, path) : uint64_t{0};
+    const Result<uint64_t> blocks = in_use ? blocks_in_file(disk, path, compressed_bytes) : uint64_t{0};
     Result<SegmentLoss> found = blocks ? find_loss(view, number, *blocks) : blocks.error();
     if (found) found->nameless = is_nameless(file);
     return found;
@@ -176,6 +198,13 @@ Task<Result<void>> SegmentWatch::put_back(ValueLog::SegmentPtr segment) {
   const ValueLog::Pin pin = log_.pin();
   Result<void> done = co_await pool_.run([file = log_.file(segment->number)] { return file->put_back(); });
   co_return done;
+}
+
+Task<void> SegmentWatch::report_unreadable(LogRange range, Error error) {
+  Result<SegmentLoss> loss = co_await reader_.scan([range](KvIterator& view) {
+    return find_loss(view, range.place.segment, range.place.block, uint64_t{range.place.block} + range.blocks);
+  });
+  if (loss) co_await report(std::move(loss->copies), std::move(error));
 }
 
 // The masters would take a report about a replaced copy for one about its replacement.

@@ -27,6 +27,8 @@ class SegmentWatch {
 
   // Call it when the reports have a receiver. Further calls do nothing.
   void start();
+  // Reports the chunks that have blocks in this range, which the compressor could not read.
+  Task<void> report_unreadable(LogRange range, Error error);
 
  private:
   struct Watched {

@@ -11,6 +11,12 @@ namespace {
 constexpr size_t kLogThreads = 3;  // writes and syncs of the value log
 constexpr size_t kReadThreads = 32;  // an NVMe disk needs this many reads in flight
 
+// The compressor writes a new file before it frees the old one, so writers leave it the space of a segment.
+SpaceAccount account_for(const StoreOptions& options, const StoreIdentity& identity) {
+  const uint64_t for_rewrites = identity.compressed ? options.segment_size_bytes * options.disk.directories : 0;
+  return SpaceAccount(options.reserve_bytes + for_rewrites, options.disk.directories);
+}
+
 }  // namespace
 
 StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore recovered)
@@ -32,7 +38,7 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
       chunks(world.executor(), world.clock(), options.cache_limit_bytes, kv_reader, numbers, health),
       flusher(options.unsynced_limit_bytes, options.hard_disk, health, *tasks,
               [this](ChunkPtr chunk) { return committer.commit(std::move(chunk)); }),
-      space(world, *read_pool, SpaceAccount(options.reserve_bytes, options.disk.directories), flusher, log, health,
+      space(world, *read_pool, account_for(options, recovered.identity), flusher, log, health,
             [this] { reclaimer.kick(); }),
       runs(options.inline_limit_bytes, log, space, flusher, health, *io, *tasks),
       segments(log, kv_reader, *log_pool, health),
@@ -66,6 +72,9 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
   for (const auto& [number, record] : recovered.segments)
     log.add_recovered(number, record);
   log.start(recovered.next_segment);
+  if (recovered.identity.compressed)
+    compression.emplace(world, options, recovered.plain_bodies, *kv, log, segment_watch, *meter, batches, space, health,
+                        *tasks);
   for (BodyId body : recovered.doomed)
     purger.purge(body);
 }

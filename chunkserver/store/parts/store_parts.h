@@ -4,7 +4,9 @@
 
 #include <array>
 #include <memory>
+#include <optional>
 
+#include "chunkserver/store/compression/store_compression.h"
 #include "chunkserver/store/disk_meter.h"
 #include "chunkserver/store/hard_disks/commit_rounds.h"
 #include "chunkserver/store/hard_disks/stripe_fetcher.h"
@@ -90,6 +92,7 @@ struct StoreParts {
   SegmentCleaner cleaner;
   StoreReclaimer reclaimer;
   SegmentWatch segment_watch;
+  std::optional<StoreCompression> compression;
 };
 
 }  // namespace cairn

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 
+#include "chunkserver/store/compression/index_compressor.h"
 #include "chunkserver/store/data_folders.h"
 #include "chunkserver/store/hard_disks/index_place.h"
 #include "chunkserver/store/identity.h"
@@ -49,10 +50,23 @@ Result<StoreIdentity> agree_on_identity(Disk& disk, const std::string& folder, S
     identity = expected;
     identity.store_id = new_store_id;
     identity.index.clear();
+    identity.compressed = false;
   }
   Result<void> written = write_identity(disk, folder, identity);
   if (!written) return written.error();
   return identity;
+}
+
+// Locks out older releases, which would take compressed segments for lost. A full disk must start, so that chunks can
+// be deleted: it then does not compress.
+Result<void> allow_compression(Disk& disk, const std::string& folder, StoreIdentity& identity) {
+  identity.compressed = true;
+  const Result<void> written = write_identity(disk, folder, identity);
+  if (!written.failed_with(ErrorCode::kNoSpace)) return written;
+  identity.compressed = false;
+  log_error("store.not_compressed", "path={} error={}", quoted(folder),
+            quoted("the disk has no space at all: free some, and restart the chunkserver"));
+  return {};
 }
 
 // Recovers a segment that was in use: keeps the blocks that surviving records refer to, turns long ranges of others
@@ -75,13 +89,21 @@ Result<SegmentRecord> recover_segment(Disk& disk, const KvStore& kv, const std::
     if (!removed && !removed.failed_with(ErrorCode::kNotFound)) return removed.error();
     return recovered;
   }
+  recovered.closed = true;
+  if (stored.compressed()) {  // a later rewrite frees the gaps
+    while (!live->back())
+      live->pop_back();
+    recovered.dead_blocks = static_cast<uint32_t>(live->size()) - recovered.live_blocks;
+    recovered.compressed_bytes = stored.compressed_bytes;
+    recovered.compressed_blocks = std::max(stored.compressed_blocks, static_cast<uint32_t>(live->size()));
+    return recovered;
+  }
   Result<DiskSpace> space = disk.space(parent_folder(path));
   if (!space) return space.error();
   SegmentFile file(disk, path);
   Result<uint32_t> dead = make_holes(file, std::move(*live), hole_blocks_min(space->keeps_extents));
   if (!dead) return dead.error();
   recovered.dead_blocks = *dead;
-  recovered.closed = true;
   return recovered;
 }
 
@@ -89,6 +111,7 @@ Result<std::unique_ptr<KvStore>> open_kv(Disk& disk, const StoreOptions& options
   if (options.open_kv) return options.open_kv(disk, folder);
   LevelDbOptions tuning;
   tuning.syncs_all_batches = true;
+  tuning.compressed = options.compress;
   if (options.hard_disk) tuning.log_fill_bytes = std::min<uint64_t>(4 * kMiB, merge_space(options) / 16);
   tuning.block_cache_bytes = std::max<uint64_t>(options.cache_limit_bytes / 2, 8 * kMiB);
   tuning.table_index_bytes = options.table_index_bytes;
@@ -165,9 +188,22 @@ struct SegmentsFound {
   uint32_t next = 1;             // above all numbers that were found
 };
 
+// Makes the record name the form that its only file has. They differ after a crash during the segment's compression.
+Result<void> adopt_form(Disk& disk, const std::string& path, SegmentRecord& record) {
+  record.incompressible = false;
+  record.compressed_bytes = record.compressed_blocks = 0;
+  if (segment_form(path) == SegmentForm::kPlain) return {};
+  const Result<uint64_t> bytes = disk.file_size(path);
+  if (!bytes) return bytes.error();
+  // With more than its size, SegmentWatch looks into the file.
+  record.compressed_bytes = static_cast<uint32_t>(std::min<uint64_t>(*bytes + 1, UINT32_MAX));
+  record.compressed_blocks = record.live_blocks + record.dead_blocks;
+  return {};
+}
+
 // Removes files without a record, which contain no live data: count_start() has checked that the index is the right
-// one.
-Result<SegmentsFound> find_segments(Disk& disk, const KvStore& kv, const std::string& folder) {
+// one. If a segment has a file in both forms, each has all live blocks, and the one that the record names stays.
+Result<SegmentsFound> find_segments(Disk& disk, const KvStore& kv, const std::string& folder, WriteBatch& batch) {
   SegmentsFound found{.folder = folder};
   Result<void> read =
       for_each(kv, store_keys::kSegmentLetter, [&](std::string_view key, std::string_view value) -> Result<void> {
@@ -182,14 +218,23 @@ Result<SegmentsFound> find_segments(Disk& disk, const KvStore& kv, const std::st
   if (!read) return read.error();
   Result<std::vector<std::string>> names = disk.list(folder);
   if (!names) return names.error();
+  std::set<std::string> paths;
+  for (const std::string& name : *names)
+    paths.insert(folder + '/' + name);
+  if (paths.contains(unfinished_segment_path(folder))) (void)disk.remove(unfinished_segment_path(folder));
   for (const std::string& name : *names) {
     std::optional<uint32_t> number = segment_number(name);
     if (!number) continue;
     found.next = std::max(found.next, *number + 1);
     found.files.insert(*number);
-    if (found.records.contains(*number)) continue;
-    Result<void> removed = disk.remove(segment_path(folder, *number));
-    if (!removed) return removed.error();
+    const std::string path = segment_path(folder, *number, segment_form(name));
+    const auto record = found.records.find(*number);
+    if (record != found.records.end() && record->second.form() == segment_form(name)) continue;
+    const bool is_needed =
+        record != found.records.end() && !paths.contains(segment_path(folder, *number, record->second.form()));
+    const Result<void> done = is_needed ? adopt_form(disk, path, record->second) : disk.remove(path);
+    if (!done) return done.error();
+    if (is_needed) batch.put(store_keys::segment(*number), record->second.encode());
   }
   return found;
 }
@@ -199,7 +244,7 @@ Result<void> recover_segments(Disk& disk, const KvStore& kv, uint32_t segment_bl
                               WriteBatch& batch) {
   for (auto it = found.records.begin(); it != found.records.end();) {
     auto& [number, segment] = *it;
-    const std::string path = segment_path(found.folder, number);
+    const std::string path = segment_path(found.folder, number, segment.form());
     bool there = found.files.contains(number);
     bool holds_something = there;
     if (!there) {
@@ -262,8 +307,11 @@ Result<void> recover_records(Disk& disk, const StoreOptions& options, const std:
   Result<std::vector<BodyId>> doomed = doomed_bodies(kv);
   if (!doomed) return doomed.error();
   out.doomed = std::move(*doomed);
+  const Result<uint64_t> plain = recover_plain_bodies(kv, options.compress, out.record.next_body, batch);
+  if (!plain) return plain.error();
+  out.plain_bodies = *plain;
 
-  Result<SegmentsFound> segments = find_segments(disk, kv, options.folder + "/log");
+  Result<SegmentsFound> segments = find_segments(disk, kv, options.folder + "/log", batch);
   if (!segments) return segments.error();
   out.next_segment = segments->next;
   uint32_t segment_blocks = static_cast<uint32_t>(options.segment_size_bytes / kBlockSizeBytes);
@@ -302,25 +350,34 @@ Result<RecoveredStore> recover_store(Disk& disk, const StoreOptions& options, St
   Result<DiskSpace> space = disk.space(log_folder);
   if (!space) return space.error();
   out.keeps_extents = space->keeps_extents;
-  const OpenIndex open = [&](const std::string& path) { return open_kv(disk, options, path); };
-  Result<void> is_there = place_index(disk, options, out.identity, open);
+  // Without Snappy, merges would expand the tables, and could fill the disk.
+  StoreOptions for_index = options;
+  for_index.compress = options.compress || out.identity.compressed;
+  const OpenIndex open = [&](const std::string& path) { return open_kv(disk, for_index, path); };
+  Result<void> is_there = place_index(disk, for_index, out.identity, open);
   const std::string home = index_home(folder, out.identity);
   if (is_there) is_there = finish_salvage(disk, home);
   if (is_there) is_there = check_index_exists(disk, folder, home);
   if (!is_there) return is_there.error();
-  Result<std::unique_ptr<WatchedStore>> kv = open_index(disk, options, home);
+  Result<std::unique_ptr<WatchedStore>> kv = open_index(disk, for_index, home);
   if (!kv) return kv.error();
 
   Result<void> done;
-  if (!(*kv)->damage()) done = recover_records(disk, options, boot_id, **kv, out);
+  if (!(*kv)->damage()) done = recover_records(disk, for_index, boot_id, **kv, out);
   if ((*kv)->damage()) {
     done = salvage_store(disk, folder, home, std::move(*kv), open);
     if (!done) return done.error();
-    kv = open_index(disk, options, home);
+    kv = open_index(disk, for_index, home);
     if (!kv) return kv.error();
     out.note = 0;  // it would tell the masters that no chunk was lost
-    done = recover_records(disk, options, boot_id, **kv, out);
+    done = recover_records(disk, for_index, boot_id, **kv, out);
   }
+  if (!done) return done.error();
+  // A hand-written IDENTITY may have too low a format.
+  const bool has_compressed =
+      std::ranges::any_of(out.segments, [](const auto& one) { return one.second.compressed(); });
+  if ((options.compress || has_compressed) && !out.identity.compressed)
+    done = allow_compression(disk, folder, out.identity);
   if (!done) return done.error();
   out.kv = std::move(*kv);
   return out;

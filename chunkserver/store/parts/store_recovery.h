@@ -27,6 +27,7 @@ struct RecoveredStore {
   std::vector<std::pair<uint32_t, SegmentRecord>> segments;  // of the value log, by number
   std::vector<uint32_t> missing_segments;                    // ascending: they have live blocks, but no file
   uint32_t next_segment = 1;
+  uint64_t plain_bodies = 0;   // index_compressor.h
   bool keeps_extents = false;  // as in DiskSpace
   std::vector<BodyId> doomed;  // to be deleted
 };

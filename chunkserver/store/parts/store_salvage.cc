@@ -1,6 +1,7 @@
 #include "chunkserver/store/parts/store_salvage.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 #include <vector>
@@ -8,6 +9,7 @@
 #include "chunkserver/store/index_age.h"
 #include "chunkserver/store/key_layout.h"
 #include "chunkserver/store/kv_reader.h"
+#include "chunkserver/store/log/compressed_format.h"
 #include "chunkserver/store/log/value_log.h"
 #include "chunkserver/store/parts/batch_writer.h"
 #include "common/base/log.h"
@@ -44,9 +46,10 @@ class Salvage {
   Result<void> copy_chunk(ChunkId id);
   Result<void> read_group(ChunkId id, BodyId body, uint32_t group, Records& records);
   Result<void> rebuild_segments();
-  Result<void> rebuild_segment(uint32_t segment, bool has_file);
+  // `file`: its name; empty if it has none.
+  Result<void> rebuild_segment(uint32_t segment, const std::string& file);
   Result<std::vector<uint32_t>> references_in(uint32_t segment) const;
-  Result<void> set_aside(uint32_t segment, const std::vector<uint32_t>& references);
+  Result<void> set_aside(uint32_t segment, const std::string& file, const std::vector<uint32_t>& references);
   Result<void> write_store_record();
   Result<void> write_batch();
 
@@ -129,13 +132,15 @@ Result<void> Salvage::read_group(ChunkId id, BodyId body, uint32_t group, Record
 Result<void> Salvage::rebuild_segments() {
   const Result<std::vector<std::string>> names = disk_.list(folder_ + "/log");
   if (!names) return names.error();
-  std::set<uint32_t> files;
+  std::map<uint32_t, std::string> files;
   for (const std::string& name : *names) {
-    if (const std::optional<uint32_t> segment = segment_number(name)) files.insert(*segment);
+    const std::optional<uint32_t> segment = segment_number(name);
+    if (!segment) continue;
+    files.emplace(*segment, name);
+    segments_.insert(*segment);
   }
-  segments_.insert(files.begin(), files.end());
   for (uint32_t segment : segments_) {
-    Result<void> step = rebuild_segment(segment, files.contains(segment));
+    Result<void> step = rebuild_segment(segment, files[segment]);
     if (step && batch_bytes_ >= kSalvagedBatchBytes) step = write_batch();
     if (!step) return step;
   }
@@ -163,7 +168,7 @@ Result<std::vector<uint32_t>> Salvage::references_in(uint32_t segment) const {
 }
 
 // A segment that may have lost blocks is left open, so that the store's recovery frees them.
-Result<void> Salvage::rebuild_segment(uint32_t segment, bool has_file) {
+Result<void> Salvage::rebuild_segment(uint32_t segment, const std::string& file) {
   const Result<std::vector<uint32_t>> references = references_in(segment);
   if (!references) return references.error();
   SegmentRecord record;
@@ -183,29 +188,43 @@ Result<void> Salvage::rebuild_segment(uint32_t segment, bool has_file) {
   if (before && before->live_blocks == record.live_blocks) {
     record.closed = before->closed;
     record.dead_blocks = before->dead_blocks;
-  } else if (has_file) {
-    if (Result<void> saved = set_aside(segment, *references); !saved) return saved;
+    record.incompressible = before->incompressible;
+    record.compressed_bytes = before->compressed_bytes;
+    record.compressed_blocks = before->compressed_blocks;
+  } else if (!file.empty()) {
+    if (Result<void> saved = set_aside(segment, file, *references); !saved) return saved;
   }
   if (record.live_blocks > 0) batch_.put(store_keys::segment(segment), record.encode());
   return {};
 }
 
-// Copies the blocks without a reference to the same places of a sparse file.
-Result<void> Salvage::set_aside(uint32_t segment, const std::vector<uint32_t>& references) {
-  Result<std::unique_ptr<File>> from = disk_.open(segment_path(folder_ + "/log", segment), {.read_only = true});
+// Copies the blocks without a reference to the same places of a sparse, plain file. A compressed file is linked
+// instead if possible, because its blocks may not fit on the disk when they are expanded.
+Result<void> Salvage::set_aside(uint32_t segment, const std::string& file, const std::vector<uint32_t>& references) {
+  if (segment_form(file) == SegmentForm::kCompressed && disk_.link(folder_ + "/log/" + file, work_ + '/' + file))
+    return {};
+  Result<std::unique_ptr<File>> from = open_segment(disk_, folder_ + "/log/" + file, {.read_only = true});
   if (!from) return from.error();
+  const Result<uint64_t> size = (*from)->size();
+  if (!size) return size.error();
   Result<std::unique_ptr<File>> to = disk_.open(segment_path(work_, segment), {.create = true});
   if (!to) return to.error();
-  Buffer buffer = Buffer::allocate(kBlockSizeBytes);
-  for (uint64_t block = 0;; ++block) {
-    if (block < references.size() && references[block] > 0) continue;
-    const Result<size_t> got = (*from)->read(block * kBlockSizeBytes, buffer.mutable_span());
+  const auto is_used = [&](uint64_t offset) {
+    return offset / kBlockSizeBytes < references.size() && references[offset / kBlockSizeBytes] > 0;
+  };
+  Buffer buffer = Buffer::allocate(kUnitBytes);
+  for (uint64_t offset = 0, end = 0; offset < *size; offset = std::max(end, offset + kBlockSizeBytes)) {
+    for (end = offset; !is_used(end) && end / kUnitBytes == offset / kUnitBytes;)
+      end += kBlockSizeBytes;
+    if (end == offset) continue;
+    const Result<size_t> got = (*from)->read(offset, buffer.mutable_span().first(end - offset));
+    if (got.failed_with(ErrorCode::kCorrupt)) continue;  // a compressed unit that is a hole
     if (!got) return got.error();
-    if (*got == 0) return (*to)->sync();
     const std::span<const std::byte> bytes = buffer.span().first(*got);
     if (without_zeros(bytes).empty()) continue;
-    if (Result<void> written = (*to)->write(block * kBlockSizeBytes, bytes); !written) return written;
+    if (Result<void> written = (*to)->write(offset, bytes); !written) return written;
   }
+  return (*to)->sync();
 }
 
 // If the old record is lost, the missing boot id makes all open chunks unverified.

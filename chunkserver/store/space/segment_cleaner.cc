@@ -84,7 +84,9 @@ Task<Result<bool>> SegmentCleaner::clean_one() {
   const uint64_t segment_bytes = uint64_t{log_.segment_blocks()} * kBlockSizeBytes;
   bool may_move = bytes_per_second_ > 0 && now >= move_again_at_;
   bool crowded = due_bytes() > 0;
+  const bool has_room = space_.free_bytes() > 2 * segment_bytes;
   uint32_t segment = may_move ? log_.mostly_holes() : 0;
+  if (segment != 0 && !has_room && log_.find(segment)->record.compressed()) segment = 0;  // its data would grow
   const bool worth_it = segment != 0 || (may_move && half_dead() != 0);
   if (!crowded && (!worth_it || now < clean_again_at_)) co_return worth_it;
   if (segment == 0) {
@@ -96,7 +98,6 @@ Task<Result<bool>> SegmentCleaner::clean_one() {
     }
     const ValueLog::Segment& worst = *log_.find(segment);
     bool pays = worst.record.shared_ranges == 0 && worst.live_blocks < kMovesAHole * worst.dead_blocks;
-    bool has_room = space_.free_bytes() > 2 * segment_bytes;
     if (!may_move || !pays || !has_room) {
       const uint64_t live_bytes = uint64_t{worst.live_blocks} * kBlockSizeBytes;
       // Each step of a rewrite needs new space before it frees any.
@@ -178,15 +179,16 @@ Task<Result<uint64_t>> SegmentCleaner::move_groups(User user, uint32_t segment) 
     }
   }
   if (moves.empty()) co_return uint64_t{0};
-  std::shared_ptr<SegmentFile> file = log_.file(segment);
-  if (!file) co_return uint64_t{0};
   uint32_t blocks = static_cast<uint32_t>(moves.size());
   Result<void> space = co_await space_.take(blocks * kBlockSizeBytes);
   if (!space) co_return space.error();
   ValueLog::Pin pin = log_.pin();
+  std::shared_ptr<SegmentFile> file = log_.file(segment);  // with the pin, because the compressor may replace it
+  if (!file) co_return uint64_t{0};
   Result<Buffer> bytes = co_await reader_.run([file, moves, checksums, chunk = chunk->id](const KvLookup&) {
     return read_verified(*file, moves, checksums, chunk);
   });
+  pin.reset();  // on a full disk, the batch below waits for all readers
   if (!bytes) {
     health_.report_bad(chunk->id, bytes.error());
     co_return bytes.error();

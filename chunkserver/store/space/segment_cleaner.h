@@ -3,7 +3,7 @@
 //
 // It moves segments that are mostly holes (kCleanBelow). When dead data exceeds an eighth of the free space, it also
 // cleans the segment with the most dead data: it moves it if that is cheaper and there is space, or else punches holes.
-// It moves only closed segments without shared blocks.
+// It moves only closed segments without shared blocks. SegmentCompressor frees the dead data of compressed ones.
 //
 // If the disk keeps extents (Btrfs), holes free space only when the rest of the segment is rewritten. That costs more,
 // so dead data may reach half of the free space. Segments that are half dead are cleaned in any case.

@@ -22,7 +22,8 @@ class FreedSpace {
     // A server with space for a whole chunk delays no writer, and overwrites may keep it freeing space forever.
     const bool is_short = space.free_bytes < space.freeing_bytes + kChunkSizeBytes;
     const uint64_t before = std::exchange(freeing_bytes_, is_short ? space.freeing_bytes : 0);
-    const bool freed = expected() && (freeing_bytes_ == 0 || freeing_bytes_ < before);
+    const bool has_compressed = space.saved_bytes > std::exchange(saved_bytes_, space.saved_bytes);
+    const bool freed = expected() && (freeing_bytes_ == 0 || freeing_bytes_ < before || has_compressed);
     reports_left_ = std::max(reports_left_ - 1, freeing_bytes_ > 0 ? kQuietReports : 0);
     return freed;
   }
@@ -35,6 +36,7 @@ class FreedSpace {
 
   int reports_left_ = 0;
   uint64_t freeing_bytes_ = 0;
+  uint64_t saved_bytes_ = 0;
 };
 
 }  // namespace cairn

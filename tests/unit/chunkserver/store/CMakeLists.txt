@@ -2,6 +2,8 @@ cairn_test(chunk_store_test
   SOURCES
     disks/chunk_places_test.cc
     parts/chunk_table_test.cc
+    log/compressed_file_test.cc
+    compression/compression_test.cc
     data_folders_test.cc
     disk_meter_test.cc
     disks/disk_watch_test.cc

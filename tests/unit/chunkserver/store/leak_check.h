@@ -75,6 +75,16 @@ inline void expect_records_agree(StoreUnderTest& t) {
   EXPECT_EQ(live_recorded, live);
   EXPECT_EQ(shared_recorded, shared);
   if (t.options.open_kv != open_memory_store) return;  // other stores' files may take more space than their length
+  const std::vector<std::string> segments = t.disk().list(t.options.folder + "/log").value();
+  std::vector<std::string> recorded;
+  for (const auto& [number, blocks] : live_recorded) {
+    const SegmentForm form = SegmentRecord::decode(records.at(store_keys::segment(number))).value().form();
+    recorded.push_back(segment_path("", number, form).substr(1));
+  }
+  if (t.options.compress) {
+    EXPECT_EQ(segments, recorded) << "each segment has one file";
+    return;
+  }
   uint64_t others = 0;
   for (std::string folder : {std::string(), std::string("/kv")}) {
     for (const std::string& name : t.disk().list(t.options.folder + folder).value()) {
@@ -95,7 +105,8 @@ inline void expect_no_leak(StoreUnderTest& t, Workload& work) {
   for (const auto& [key, value] : records_of(t)) {
     if (letters.size() < 40) letters += key[0];
   }
-  EXPECT_EQ(letters, store_keys::store() + store_keys::starts() + store_keys::fence());
+  EXPECT_EQ(letters, store_keys::store() + store_keys::starts() + store_keys::fence() +
+                         (t.options.compress ? store_keys::plain_bodies() : ""));
   EXPECT_TRUE(t.disk().list(t.options.folder + "/log")->empty());
   t.new_world();
 }

@@ -33,6 +33,7 @@ struct StoreParam {
   uint32_t inline_limit_bytes = 16 * kKiB;
   const char* name = "";
   bool hard_disk = false;
+  bool compress = false;
 };
 inline std::string param_name(const testing::TestParamInfo<StoreParam>& info) {
   return info.param.name;
@@ -82,6 +83,14 @@ inline Buffer random_bytes(Random& random, size_t size) {
   return out;
 }
 
+// Like random_bytes(), but each byte has only so many random bits.
+inline Buffer compressible_bytes(Random& random, size_t size, unsigned bits = 2) {
+  Buffer out = random_bytes(random, size);
+  for (std::byte& byte : out.mutable_span())
+    byte &= static_cast<std::byte>((1U << bits) - 1);
+  return out;
+}
+
 class StoreUnderTest {
  public:
   explicit StoreUnderTest(StoreParam param, uint64_t seed = 1) : seed_(seed) {
@@ -97,6 +106,8 @@ class StoreUnderTest {
     options.folder = temp_ + "/store";
     options.open_kv = param.kv;
     options.hard_disk = param.hard_disk;
+    options.compress = param.compress;
+    options.compress_delay = Duration::zero();
     options.inline_limit_bytes = param.inline_limit_bytes;
     options.segment_size_bytes = 1 * kMiB;
     options.reserve_bytes = 0;

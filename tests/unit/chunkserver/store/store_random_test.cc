@@ -8,6 +8,10 @@ namespace {
 
 class StoreRandom : public testing::TestWithParam<StoreParam> {};
 INSTANTIATE_TEST_SUITE_P(Kinds, StoreRandom, testing::ValuesIn(kAllParams), param_name);
+INSTANTIATE_TEST_SUITE_P(Compressed, StoreRandom,
+                         testing::Values(StoreParam{DiskKind::kMemory, open_memory_store, 0, "Memory", false, true},
+                                         StoreParam{DiskKind::kPosix, kLevelDb, 16 * kKiB, "Posix", false, true}),
+                         param_name);
 
 TEST_P(StoreRandom, TheStoreHoldsWhatAModelHolds) {
   uint64_t seeds = GetParam().disk == DiskKind::kMemory ? sampled(2, 4) : 1;  // syncs of a real disk take time

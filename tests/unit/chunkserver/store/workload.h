@@ -80,6 +80,10 @@ class Workload {
   uint64_t steps() const { return steps_; }
 
  private:
+  Buffer some_bytes(size_t size) {
+    const bool shrinks = t_.options.compress && random_->chance(4, 5);
+    return shrinks ? compressible_bytes(*random_, size) : random_bytes(*random_, size);
+  }
   struct Model {
     uint64_t version = 1;
     uint64_t version_tried = 1;
@@ -122,7 +126,7 @@ class Workload {
     uint32_t offset = static_cast<uint32_t>(random_->below(sizes_.chunk_bytes - size));
     if (random_->chance(1, 2)) offset -= offset % kBlockSizeBytes;
     if (random_->chance(1, 3)) size = std::max<uint32_t>(size - size % kBlockSizeBytes, 1);
-    Buffer data = random_bytes(*random_, size);
+    Buffer data = some_bytes(size);
     std::string next = newest(model);
     if (next.size() < offset + size) next.resize(offset + size, '\0');
     next.replace(offset, size, data.view());
@@ -240,7 +244,7 @@ class Workload {
     Model& model = models_.at(chunk);
     uint64_t version = model.version + 1;
     uint64_t sequence = model.sequence + 10;
-    Buffer data = random_bytes(*random_, 1 + random_->below(sizes_.chunk_bytes));
+    Buffer data = some_bytes(1 + random_->below(sizes_.chunk_bytes));
     uint32_t length = static_cast<uint32_t>(data.size());
     Result<void> begun = t_.world->wait(t_.store->begin_install(chunk, version, sequence, {}));
     if (!begun) return failed(begun.error());

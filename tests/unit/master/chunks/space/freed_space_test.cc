@@ -1,4 +1,6 @@
 // Writers wait for as long as full chunkservers report that they are freeing space.
+#include "master/chunks/space/freed_space.h"
+
 #include <gtest/gtest.h>
 
 #include "common/rpc/room_hint.h"
@@ -98,6 +100,14 @@ TEST_F(FreedSpaceTest, OneAbsentServerWithSpaceIsWorthWaitingForOnlyWithGoal1) {
     ASSERT_FALSE(granted);
     EXPECT_EQ(waits_for_room(granted.error()), goal == 1) << granted.error().message();
   }
+}
+
+TEST(FreedByCompression, AGrowingSavingCountsAlthoughTheBacklogStays) {
+  FreedSpace space;
+  EXPECT_FALSE(space.reported({.freeing_bytes = kGiB}));
+  EXPECT_FALSE(space.reported({.freeing_bytes = kGiB}));
+  EXPECT_TRUE(space.reported({.freeing_bytes = kGiB, .saved_bytes = kMiB}));
+  EXPECT_FALSE(space.reported({.freeing_bytes = kGiB, .saved_bytes = kMiB}));
 }
 
 TEST_F(FreedSpaceTest, ALateCommitCannotAddAChunkThatWasGivenUp) {
