@@ -117,6 +117,7 @@ SpaceReport ServerAgent::space() {
   report.total_bytes = space.total_bytes / options_.disk_shared_by;
   report.free_bytes = space.free_bytes / options_.disk_shared_by;
   report.freeing_bytes = space.freeing_bytes / options_.disk_shared_by;
+  report.saved_bytes = space.saved_bytes;
   report.shared_by = static_cast<uint32_t>(options_.disk_shared_by);
   report.parts_apart = space.parts_apart;
   report.chunks = space.chunks;
@@ -227,6 +228,7 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   RegisterServerReply& reply = answer->reply;
   Result<void> joined = co_await join(reply.cluster);
   if (!joined) co_return joined;
+  access_.raise_write_fence(reply.write_fence_ms);
   Result<void> learned = co_await learn(reply.term, reply.log_time_ms, std::move(reply.keys));
   // The disk has refused the term. The short pause of the search for a leader would flood both logs.
   if (!learned && learned.code() != ErrorCode::kNotLeader) (void)co_await tasks_.sleep_for(kRegisterPause);
@@ -390,6 +392,7 @@ Task<Result<bool>> ServerAgent::beat_once(Master& master) {
   if (!bad_.empty()) master.next_heartbeat = world_.clock().now();
   Result<void> learned = co_await learn(answer->reply.term, answer->reply.log_time_ms, std::move(answer->reply.keys));
   if (!learned) co_return learned.error();
+  access_.raise_write_fence(answer->reply.write_fence_ms);
   learn_revoked(answer->reply.revocations, std::move(answer->reply.revoked));
   if (events_.clients) events_.clients(answer->reply.has_clients);
   master.last_error = ErrorCode{};

@@ -65,6 +65,11 @@ Result<Capability> ChunkAccess::verify_reader(std::string_view capability, Chunk
   return verified;
 }
 
+Result<void> ChunkAccess::check_fence(const Capability& capability, uint64_t last_sequence) const {
+  if (capability.expires_ms >= write_fence_ms_ || !capability.session || last_sequence <= 1) return {};
+  return Error(ErrorCode::kUnauthorized, std::string(kFencedReason));
+}
+
 Task<Result<void>> ChunkAccess::keep_term(uint64_t term) {
   if (term <= heard_.term || !keeper_) co_return Result<void>();
   Result<void> kept = co_await keeper_(term);

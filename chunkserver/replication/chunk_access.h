@@ -8,6 +8,7 @@
 // Event-loop thread only. The World must outlive it, and it must outlive its waiting callers (stop() ends the waiting).
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -42,6 +43,8 @@ class ChunkAccess {
   Result<void> check_term(uint64_t term) const;
   // Call it after check_term(), when the term is durable.
   void learn(uint64_t term, uint64_t log_time_ms, std::map<uint32_t, std::string> keys);
+  // As HeartbeatReply::write_fence_ms. A new leader may report a lower one.
+  void raise_write_fence(uint64_t ms) { write_fence_ms_ = std::max(write_fence_ms_, ms); }
   void set_cluster(ClusterId cluster) { cluster_ = cluster; }
   // `keeper` makes a new term durable. Needed for orders, which may arrive before any answer with their term.
   void set_keeper(std::function<Task<Result<void>>(uint64_t term)> keeper) { keeper_ = std::move(keeper); }
@@ -62,6 +65,9 @@ class ChunkAccess {
   Result<Capability> verify(std::string_view capability, ChunkId chunk, uint64_t version, CapabilityRights rights);
   // The same for reading, which needs kRead (a client) or kCopy (another chunkserver).
   Result<Capability> verify_reader(std::string_view capability, ChunkId chunk, uint64_t version);
+  // kUnauthorized if a mount's capability is from before a snapshot was locked. Write 1 passes, because it only creates
+  // a chunk; so the chunks that mounts have in stock stay usable for small files.
+  Result<void> check_fence(const Capability& capability, uint64_t last_sequence) const;
   // Makes a term above the highest one durable. Await it before obeying an order with this term.
   Task<Result<void>> keep_term(uint64_t term);
   // kWrongCluster; kUnavailable if the order is for another server; kNotLeader if a newer leader is known; kOverload
@@ -80,6 +86,7 @@ class ChunkAccess {
   const ServerId self_;
   MastersState heard_;
   TimePoint heard_at_{};
+  uint64_t write_fence_ms_ = 0;
   bool ready_ = false;
   bool stopping_ = false;
   CapabilityVerifier verifier_;

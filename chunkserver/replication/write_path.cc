@@ -113,6 +113,8 @@ Task<Result<ChunkWriteReply>> WritePath::write(ChunkWriteRequest request, Buffer
   if (!allowed) co_return allowed.error();
   Result<void> sound = check(request, payload.size());
   if (!sound) co_return sound.error();
+  if (const Result<void> current = access_.check_fence(*allowed, request.sequence); !current)
+    co_return ChunkWriteReply{.acks = {acknowledge(self_.server, self_.incarnation, ReplicaView{}, current.error())}};
   ChunkWriteManyRequest one{.common = std::move(request), .ranges = {}};
   ChunkWriteReply reply = co_await pass_on_and_store(std::move(one), std::move(payload), deadline, trace_id, verified);
   co_return reply;
@@ -128,6 +130,8 @@ Task<Result<ChunkWriteReply>> WritePath::write_many(ChunkWriteManyRequest reques
   if (!allowed) co_return allowed.error();
   Result<void> sound = check_many(request, payload);
   if (!sound) co_return sound.error();
+  if (const Result<void> current = access_.check_fence(*allowed, std::max<uint64_t>(common.sequence, 2)); !current)
+    co_return ChunkWriteReply{.acks = {acknowledge(self_.server, self_.incarnation, ReplicaView{}, current.error())}};
   ChunkWriteReply reply = co_await pass_on_and_store(std::move(request), std::move(payload), deadline, trace_id);
   co_return reply;
 }
@@ -151,8 +155,9 @@ Task<Result<WriteFilesReply>> WritePath::write_files(WriteFilesRequest request, 
     Promise<ReplicaAck> done(world_.executor());
     stored.push_back(done.future());
     Result<Capability> allowed = access_.verify(write.capability, write.chunk, write.version, CapabilityRights::kWrite);
-    if (!allowed) {
-      done.set(acknowledge(self_.server, self_.incarnation, ReplicaView{}, allowed.error()));
+    if (const Result<void> current = allowed ? access_.check_fence(*allowed, write.sequence) : allowed.error();
+        !current) {
+      done.set(acknowledge(self_.server, self_.incarnation, ReplicaView{}, current.error()));
       continue;
     }
     tasks_.spawn(

@@ -12,6 +12,7 @@ namespace cairn {
 
 namespace {
 constexpr size_t kRemovedAtOnce = 256;
+constexpr uint32_t kVerifiedStepBytes = 4 * kMiB;
 
 Answer<ChunkReadReply> answer_of(ReadResult read) {
   return {.reply = {.offset = read.offset, .length = read.length, .checksums = std::move(read.checksums)},
@@ -42,6 +43,7 @@ void ChunkService::add_to(RpcServer& server) {
   add_handler(server, this, &ChunkService::set_disk);
   add_handler(server, this, &ChunkService::clone);
   add_handler(server, this, &ChunkService::stat);
+  add_handler(server, this, &ChunkService::verify);
   add_handler(server, this, &ChunkService::list);
   add_handler(server, this, &ChunkService::read_kept_dump);
 }
@@ -278,6 +280,15 @@ Task<Result<StatChunksReply>> ChunkService::stat(StatChunksRequest request, RpcR
     if (!status && status.code() != ErrorCode::kNotFound) co_return status.error();
   }
   co_return reply;
+}
+
+// The store also reports damage itself, in case the master no longer waits.
+Task<Result<EmptyReply>> ChunkService::verify(VerifyChunkRequest request, RpcRequest raw) {
+  Result<void> done = co_await parts_.access.admit_order(request.header, raw.deadline);
+  for (uint32_t offset = 0; done && offset < kChunkSizeBytes; offset += kVerifiedStepBytes)
+    done = co_await parts_.store.verify(request.chunk, request.version, offset, kVerifiedStepBytes);
+  if (!done) co_return done.error();
+  co_return EmptyReply{};
 }
 
 // ---- chunks on this server, for checks and `cairn rescue`

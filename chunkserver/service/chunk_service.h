@@ -62,6 +62,7 @@ class ChunkService {
   Task<void> remove_next(std::shared_ptr<Removing> work);
   Task<Result<RaiseVersionReply>> clone(CloneChunkRequest request, RpcRequest raw);
   Task<Result<StatChunksReply>> stat(StatChunksRequest request, RpcRequest raw);
+  Task<Result<EmptyReply>> verify(VerifyChunkRequest request, RpcRequest raw);
 
   Task<Result<ListChunksReply>> list(ListChunksRequest request, RpcRequest raw);
   Task<Result<Answer<ChunkReadReply>>> read_kept_dump(ReadKeptDumpRequest request, RpcRequest raw);

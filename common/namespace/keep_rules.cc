@@ -4,6 +4,8 @@
 #include <functional>
 #include <span>
 
+#include "common/base/quantity.h"
+
 namespace cairn {
 namespace {
 
@@ -64,6 +66,17 @@ std::vector<size_t> expired_snapshots(const std::vector<int64_t>& created, const
     if (!is_kept[i]) expired.push_back(i);
   }
   return expired;
+}
+
+Result<void> check_lock_length(uint64_t lock_ms, std::optional<uint64_t> max_ms) {
+  if (lock_ms <= max_ms.value_or(0)) return {};
+  if (!max_ms) return Error(ErrorCode::kNotSupported, "locks need 0.6.0 on the masters and on this mount");
+  if (*max_ms == 0) {
+    return Error(ErrorCode::kNotSupported,
+                 "locking is off: set snapshots.lock_max on all masters, such as to \"90d\", and restart them in turn");
+  }
+  return Error(ErrorCode::kInvalid,
+               "the masters allow locks of at most " + duration_text(*max_ms) + " (snapshots.lock_max)");
 }
 
 }  // namespace cairn

@@ -5,8 +5,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
+#include "common/base/result.h"
 #include "common/proto/messages.h"
 
 namespace cairn {
@@ -15,5 +17,8 @@ namespace cairn {
 // the order in which the snapshots were taken. The newest one always stays. Without rules all stay.
 std::vector<size_t> expired_snapshots(const std::vector<int64_t>& created, const std::vector<KeepRule>& rules,
                                       uint64_t age_of_newest_ms);
+
+// For commands: fails, with advice, unless the cluster would set a lock of this length. `max_ms`: as in TreeInfoReply.
+Result<void> check_lock_length(uint64_t lock_ms, std::optional<uint64_t> max_ms);
 
 }  // namespace cairn

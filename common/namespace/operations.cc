@@ -125,8 +125,8 @@ Description describe_one(const ClaimOp& op) {
 
 // The leader also recalls the directory's `.snapshots`, whose number only the masters know.
 Description describe_one(const SnapshotOp& op) {
-  return {
-      .rights = {{op.directory, Need::kManage}}, .frees_space = op.remove, .about_trees = true, .freezes = !op.remove};
+  const bool creates = !op.remove && !op.lock_only;
+  return {.rights = {{op.directory, Need::kManage}}, .frees_space = !creates, .about_trees = true, .freezes = creates};
 }
 Description describe_one(const MirrorOp& op) {
   using enum MirrorChange;

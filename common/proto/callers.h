@@ -8,8 +8,8 @@ namespace cairn {
 
 enum class Callers : uint8_t {
   kAnybody,  // every program of the cluster
-  kClients,  // mounts, commands and administrators
-  kAdmins,   // commands that change the cluster
+  kClients,  // mounts, and all commands
+  kAdmins,   // commands that change the cluster; with a master's certificate, locked snapshots do not restrict them
   kChunkservers,
   kMasters,
   kGroup,  // masters and administrators

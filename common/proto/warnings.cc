@@ -72,6 +72,11 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kCodingBlocked, "coding_blocked", kAttention, "see cold-data.md"},
     {WarningCode::kSnapshotOverdue, "snapshot_overdue", kAttention,
      "check the leader's log, and look for silent mounts with 'cairn doctor'"},
+    {WarningCode::kLockingWeakened, "locking_weakened", kAttention,
+     "'cairn events' shows who has changed it; if that was an intruder, see locked-snapshots.md"},
+    {WarningCode::kLocksKeepSpace, "locks_keep_space", kAttention,
+     "delete unlocked snapshots first; then add disks, or end locks with 'cairn snapshot unlock' as root on a master's "
+     "machine"},
     {WarningCode::kQuotaSoftLimit, "quota_soft_limit", kAttention, "see 'cairn quota list'"},
     {WarningCode::kMirrorTrouble, "mirror_trouble", kAttention, "see 'cairn mirror status'"},
     {WarningCode::kMirrorsUnknown, "mirrors_unknown", kAttention, "check the leader's disk and log"},

@@ -52,6 +52,8 @@ enum class WarningCode : uint8_t {
   kDataMisplaced,
   kCodingBlocked,
   kSnapshotOverdue,
+  kLockingWeakened,
+  kLocksKeepSpace,
   kQuotaSoftLimit,
   kMirrorTrouble,
   kMirrorsUnknown,

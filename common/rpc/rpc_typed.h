@@ -61,7 +61,9 @@ constexpr RpcServer::DescribeRequest describe_for_audit() {
                          std::is_same_v<Request, RestoreStatusRequest> || std::is_same_v<Request, CheckServerRequest> ||
                          std::is_same_v<Request, ActivityRequest> || std::is_same_v<Request, ExamineRequest>;
   constexpr Callers callers = Method<Request>::kCallers;
-  return !reads && (callers == Callers::kAdmins || callers == Callers::kGroup) ? &text_of_change<Request> : nullptr;
+  constexpr bool by_person =
+      callers == Callers::kAdmins || callers == Callers::kGroup || std::is_same_v<Request, UnlockSnapshotsRequest>;
+  return !reads && by_person ? &text_of_change<Request> : nullptr;
 }
 
 // Decodes the message of `raw`, and frees it.

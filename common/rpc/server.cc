@@ -31,13 +31,12 @@ bool may_call(Callers callers, PeerRole role) {
     case Callers::kAnybody:
       return true;
     case Callers::kClients:
-      return role == PeerRole::kClient || role == PeerRole::kAdmin;
-    case Callers::kAdmins:
-      return role == PeerRole::kAdmin;
+      return role != PeerRole::kChunkserver;
     case Callers::kChunkservers:
       return role == PeerRole::kChunkserver;
     case Callers::kMasters:
       return role == PeerRole::kMaster;
+    case Callers::kAdmins:
     case Callers::kGroup:
       return role == PeerRole::kMaster || role == PeerRole::kAdmin;
   }

@@ -38,6 +38,7 @@ cairn_library(master_chunks
     servers/reach_watch.cc
     servers/refused_servers.cc
     servers/remove_server.cc
+    servers/reported_replicas.cc
     servers/restored_chunks.cc
     servers/server_care.cc
     servers/server_connections.cc

@@ -23,6 +23,7 @@
 #include "master/chunks/servers/down_copies.h"
 #include "master/chunks/servers/reach_watch.h"
 #include "master/chunks/servers/remove_server.h"
+#include "master/chunks/servers/reported_replicas.h"
 #include "master/chunks/servers/server_care.h"
 #include "master/chunks/space/cold_room.h"
 #include "master/chunks/space/fill_forecast.h"
@@ -36,6 +37,7 @@
 #include "master/chunks/writing/recovery.h"
 #include "master/chunks/writing/stuck_bumps.h"
 #include "master/chunks/writing/unsharing.h"
+#include "master/chunks/writing/write_fence.h"
 
 namespace cairn {
 
@@ -73,6 +75,7 @@ struct Chunks::Parts {
         idle(room, raises, unheld),
         restored(room),
         refused(room),
+        reported(room),
         pages(room, raises, restored, refused),
         comparisons(room, pages, restored),
         audit(room, pages),
@@ -87,6 +90,11 @@ struct Chunks::Parts {
   // Retries what failed while a chunkserver was missing.
   void server_came();
   Task<void> tell_sums();
+  // As HeartbeatReply::write_fence_ms.
+  uint64_t write_fence_ms() {
+    return fence.advance(room.core.machine().counters().trees.last_lock_ms, room.core.log_time_ms(),
+                         room.options.capability_life_ms);
+  }
 
   ChunkRoom room;
   Raises raises;
@@ -107,6 +115,7 @@ struct Chunks::Parts {
   IdleChunks idle;
   RestoredChunks restored;
   RefusedServers refused;
+  ReportedReplicas reported;
   PageComparer pages;
   Comparisons comparisons;
   Audit audit;
@@ -118,6 +127,7 @@ struct Chunks::Parts {
   SurvivalWatch survival;
   FillForecast forecast;
   Overview overview;
+  WriteFence fence;
   NewestOpen::Table opens;
   TimePoint led_since{};
   TaskGroup tasks;
@@ -305,6 +315,15 @@ Task<Result<OpenChunkReply>> Chunks::replica_failed(ReplicaFailedRequest request
   co_return reply;
 }
 
+Task<Result<void>> Chunks::void_locked(std::vector<ChunkGrant>& grants) {
+  for (ChunkGrant& grant : grants) {
+    const Result<void> writable = co_await parts_->raises.check_not_locked(grant.chunk);
+    if (!writable && !writable.failed_with(ErrorCode::kStale)) co_return writable;
+    if (!writable) grant.capability.clear();
+  }
+  co_return Result<void>();
+}
+
 Task<Result<ChunkGrant>> Chunks::renew_grant(SessionId session, ChunkId chunk) {
   Result<ChunkRecord> found = co_await parts_->room.record(chunk);
   if (!found) co_return found.error();
@@ -315,6 +334,8 @@ Task<Result<ChunkGrant>> Chunks::renew_grant(SessionId session, ChunkId chunk) {
   for (const ReplicaRecord& replica : found->replicas)
     grant.replicas.push_back({.server = replica.server, .address = {}});
   complete(grant, session);
+  const Result<void> writable = co_await parts_->raises.check_not_locked(chunk);
+  if (!writable) co_return writable.error();
   co_return grant;
 }
 
@@ -323,8 +344,7 @@ void Chunks::report_bad(ReportBadReplicaRequest request) {
   if (error == ErrorCode::kMissingWrites) parts_->tasks.spawn(check_refusing_replica(&parts_->room, request.chunk));
   if (error == ErrorCode::kOldVersion)
     parts_->tasks.spawn(check_newer_replica(&parts_->room, request.server, request.chunk));
-  if (error != ErrorCode::kCorrupt) return;
-  parts_->tasks.spawn(parts_->room.mark_bad(request.server, {{.chunk = request.chunk, .version = request.version}}));
+  if (error == ErrorCode::kCorrupt) parts_->reported.report(request.server, request.chunk, request.version);
 }
 
 // The file may be truncated or deleted while its reader waits. The reader must then ask for the layout again.
@@ -470,13 +490,17 @@ bool Chunks::cannot_recover(InodeId inode) const {
 // ---------------------------------------------------------------- for chunkservers
 
 Task<Result<RegisterServerReply>> Chunks::register_server(RegisterServerRequest request) {
-  return parts_->reports.register_server(std::move(request));
+  Result<RegisterServerReply> reply = co_await parts_->reports.register_server(std::move(request));
+  if (reply) reply->write_fence_ms = parts_->write_fence_ms();
+  co_return reply;
 }
 
 Task<Result<HeartbeatReply>> Chunks::heartbeat(HeartbeatRequest request) {
   const ServerId server = request.server;
   Result<HeartbeatReply> reply = co_await parts_->reports.heartbeat(std::move(request));
-  if (reply) reply->catching_up = overview().is_catching_up(server);
+  if (!reply) co_return reply;
+  reply->catching_up = overview().is_catching_up(server);
+  reply->write_fence_ms = parts_->write_fence_ms();
   co_return reply;
 }
 

@@ -63,6 +63,8 @@ class Chunks {
   // for the current state. kStale if the chunk no longer belongs to this session. If the replicas are full, the errors
   // are those of place().
   Task<Result<OpenChunkReply>> replica_failed(ReplicaFailedRequest request);
+  // For the grants of a repeated reply: removes the capabilities for chunks that a snapshot shows by now.
+  Task<Result<void>> void_locked(std::vector<ChunkGrant>& grants);
   Task<Result<ChunkGrant>> renew_grant(SessionId session, ChunkId chunk);
   void report_bad(ReportBadReplicaRequest request);
   // The location of a chunk for readers: live and verified replicas come first. Waits up to 10 s for a chunk that is

@@ -94,7 +94,7 @@ class StateMachine {
 //   11: MarkSeals, NoteSequences, and the sequence numbers in CommitOp and FinishRaise; KeepRemovedLinks and
 //       RestoreTrashOp::file; NoteEvents, RegisterServer::host, FileLock::program; ReuseGarbage; DropKeptFile;
 //       TakeCensus
-//   12: KeepRemovedSettings
+//   12: KeepRemovedSettings, UnlockSnapshots
 inline constexpr uint8_t kApplyLevel = 12;
 
 class Peers;

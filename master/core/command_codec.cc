@@ -175,6 +175,10 @@ static void visit(auto& io, TendTrees& v) {
 }
 static void visit(auto& io, MakeSnapshots& v) {
   io(v.directories, v.name, v.sessions_below);
+  if (io.has_more(v.lock_max_ms != 0)) io(v.lock_max_ms);
+}
+static void visit(auto& io, UnlockSnapshots& v) {
+  io(v.epochs, v.since, v.directories);
 }
 static void visit(auto& io, DeleteSnapshots& v) {
   io(v.epochs);

@@ -39,6 +39,7 @@ enum class Ability : uint8_t {
   kMirrors = 11,       // MirrorOp
   kKeptSettings = 12,  // KeepRemovedSettings
   kMirrorFields = 12,  // the changes and fields of mirrors that need CounterRecord::needs_level_12
+  kLocks = 12,         // locked snapshots
 };
 
 // kNotSupported. Names the first version with the ability.

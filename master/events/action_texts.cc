@@ -56,6 +56,10 @@ std::string request_words(MasterCore& core, MethodId method, const std::string& 
     return "asked for " + (transfer->to ? words_of_id(core, transfer->to) : "another master") + " as the leader";
   if (const auto revoke = as(RevokeRequest{})) return "revoked the certificates of " + revoke->name;
   if (const auto set = as(SetExportRequest{})) return export_words(*set);
+  if (const auto unlock = as(UnlockSnapshotsRequest{})) {
+    if (!unlock->since) return fmt::format("unlocked the snapshot {} of {}", unlock->name, unlock->path);
+    return fmt::format("ended the locks of snapshots in {} since {}", unlock->path, utc_text(*unlock->since));
+  }
   if (as(AcceptRestoreRequest{})) return "accepted the restored metadata";
   if (as(RepairMetadataRequest{})) return "requested repairs of the metadata";
   return {};
@@ -74,9 +78,16 @@ std::string settings_words(const SetTreeOp& op) {
   return "changed the snapshot settings of";
 }
 
+std::string snapshot_words(const SnapshotOp& op) {
+  if (op.remove) return "deleted the snapshot " + op.name + " of";
+  const std::string lock = op.lock_ms == 0 ? "" : ", for " + duration_text(op.lock_ms) + ",";
+  const char* const verb = op.lock_only ? "locked" : (op.lock_ms == 0 ? "took" : "took and locked");
+  return fmt::format("{}{} the snapshot {} of", verb, lock, op.name);
+}
+
 // Empty for the changes of each round.
 std::string mirror_words(const MirrorOp& op) {
-  if (op.stores_keep) return "set --keep of the mirror";
+  if (op.stores_keep) return op.lock_ms == 0 ? "set --keep of the mirror" : "set --keep and --lock of the mirror";
   const auto is_removal = [](const DirectorySettings& one) {
     return one == DirectorySettings{.directory = one.directory};
   };
@@ -129,9 +140,7 @@ std::optional<TreeAction> tree_action_of(const MetaOp& op) {
     return TreeAction{mirror->user.uid, mirror_words(*mirror), mirror->directory};
   const auto* snapshot = std::get_if<SnapshotOp>(&op);
   if (!snapshot || !snapshot->user.admin) return std::nullopt;
-  return TreeAction{snapshot->user.uid,
-                    fmt::format("{} the snapshot {} of", snapshot->remove ? "deleted" : "took", snapshot->name),
-                    snapshot->directory};
+  return TreeAction{snapshot->user.uid, snapshot_words(*snapshot), snapshot->directory};
 }
 
 Task<std::string> file_words(MasterCore* core, InodeId inode) {

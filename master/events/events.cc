@@ -90,11 +90,13 @@ Task<void> Events::record_transfer(std::string text) {
   (void)co_await tasks_.sleep_for(kBeforeTransfer);
 }
 
-Task<void> Events::record(SessionId session, TreeAction action) {
+// The mount names its host and its user itself, so only the certificate's name is evidence. It is empty without TLS.
+Task<void> Events::record(SessionId session, TreeAction action, std::string certificate) {
   const std::string host = core_.machine().session(session).value_or(SessionRecord{}).host;
   const std::string user = action.uid == 0 ? "root" : fmt::format("user {}", action.uid);
   const std::string path = co_await file_words(&core_, action.directory);
-  co_await record_action(fmt::format("{} on {} {} {}", user, host, action.words, path));
+  co_await record_action(fmt::format("{} on {} {} {}{}", user, host, action.words, path,
+                                     certificate.empty() ? "" : ", with the certificate " + certificate));
 }
 
 }  // namespace cairn

@@ -26,7 +26,7 @@ class Events {
   void start();
 
   // These record an action that has succeeded.
-  Task<void> record(SessionId session, TreeAction action);
+  Task<void> record(SessionId session, TreeAction action, std::string certificate);
   Task<void> record_action(std::string text);
   // Records a transfer of the leadership that is about to begin.
   Task<void> record_transfer(std::string text);

@@ -72,6 +72,7 @@ cairn_library(master_namespace
     reserved_ranges.cc
     trees/snapshot_view.cc
     trees/subtrees.cc
+    snapshot_locks/lock_rules.cc
     transaction.cc
     trees/trash.cc
     trees/trash_index.cc

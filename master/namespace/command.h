@@ -389,9 +389,17 @@ struct MakeSnapshots {
   std::vector<InodeId> directories;
   std::string name;
   uint64_t sessions_below = 0;  // as in SnapshotOp
+  uint64_t lock_max_ms = 0;     // only in a state with needs_level_12
 };
 struct DeleteSnapshots {
   std::vector<uint64_t> epochs;
+};
+// Ends the locks of these snapshots that have begun at `since` or later. Before that, the directories lose their
+// schedules, and as mirrors keep all states. Only in a state with needs_level_12.
+struct UnlockSnapshots {
+  std::vector<uint64_t> epochs;
+  int64_t since = 0;
+  std::vector<InodeId> directories;
 };
 // Copies some entries into a directory of a clone; with 0, into any. -> MutationReply: attributes.inode is a file that
 // must get another name next. Recall its attributes, and repeat the command with it as `recalled`.
@@ -482,7 +490,7 @@ using CommandVariant =
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
                  AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences, NoteEvents, DropKeptFile,
-                 TakeCensus, KeepRemovedSettings>;
+                 TakeCensus, KeepRemovedSettings, UnlockSnapshots>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

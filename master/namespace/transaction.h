@@ -71,6 +71,8 @@ class Transaction final : public RecordReader {
   // These use the tables, and what this entry has changed.
   std::optional<ClusterRecord> cluster() const;
   std::optional<ServerRecord> server(ServerId id) const;
+  // Without the changes of this transaction.
+  const std::map<ServerId, ServerRecord>& servers_before() const { return before_.servers; }
   std::optional<SessionRecord> session(SessionId id) const;
   bool is_alive(SessionId id) const;
   InodeLocks locks(InodeId inode) const;                   // empty if there are none

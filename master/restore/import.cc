@@ -42,8 +42,8 @@ uint64_t first_log_time_ms(const ImportOptions& options, const DumpHeader& heade
   return first_number(recovery_time(options, header), kTermsPerMs, header.log_time_ms);
 }
 
-// Log time jumps ahead by `jump_ms` in a recovery, usually by decades. The times of the trash and the grace times of
-// quotas move with it, or all of them would end immediately.
+// Log time jumps ahead by `jump_ms` in a recovery, usually by decades. The times of the trash, the grace times of
+// quotas and the locks of snapshots move with it, or all of them would end immediately.
 class Loader {
  public:
   Loader(KvStore& store, uint64_t jump_ms) : store_(store), jump_ms_(jump_ms) {}
@@ -71,6 +71,8 @@ class Loader {
         return take_inode(key, value);
       case keys::Kind::kAccount:
         return take_account(key, value);
+      case keys::Kind::kSnapshot:
+        return take_snapshot(key, value);
       default:
         return put(key, value);
     }
@@ -111,6 +113,14 @@ class Loader {
       if (*since_ms != 0) *since_ms += jump_ms_;
     }
     return put(key, encode(account));
+  }
+  Result<void> take_snapshot(std::string_view key, std::string_view value) {
+    SnapshotRecord snapshot;
+    if (!decode(value, snapshot) || snapshot.lock.end_ms() == 0) return put(key, value);
+    for (uint64_t* end_ms : {&snapshot.lock.automatic_end_ms, &snapshot.lock.manual_end_ms}) {
+      if (*end_ms != 0) *end_ms += jump_ms_;
+    }
+    return put(key, encode(snapshot));
   }
   Result<void> put(std::string_view key, std::string_view value) {
     batch_.put(key, value);

@@ -117,6 +117,23 @@ WallTime CertificateWatch::last_issued(const std::string& name) const {
   return last;
 }
 
+bool CertificateWatch::may_belong_to_server(const std::string& name) const {
+  constexpr uint64_t kMasterAwayMs = 1000;
+  const auto is_it = [&name](const std::optional<CertificateTerm>& certificate) {
+    return certificate && certificate->identity.name == name &&
+           (certificate->identity.role == PeerRole::kMaster || certificate->identity.role == PeerRole::kChunkserver);
+  };
+  const auto may_be_it = [&](const ServerEntry& entry) {
+    const auto known = chunkservers_.find(entry.id);
+    return known == chunkservers_.end() || is_it(known->second);
+  };
+  const auto is_away = [](const GroupMember& member) { return member.silent_ms > kMasterAwayMs; };
+  if (std::ranges::any_of(core_.log().members(), is_away)) return true;
+  return is_it(core_.world().transport().certificate()) || std::ranges::any_of(core_.machine().servers(), may_be_it) ||
+         std::ranges::any_of(server_.connections(),
+                             [&](const RpcConnection* one) { return is_it(one->certificate()); });
+}
+
 void CertificateWatch::add_to(StatusReply& reply) const {
   const std::map<SessionId, CertificateTerm> sessions = of_sessions();
   for (SessionStatus& session : reply.sessions) {

@@ -30,6 +30,9 @@ class CertificateWatch {
   ExpiringCertificates expiring(const std::vector<ServerStatus>& servers) const;
   // The latest time of issue among the connected certificates with this name; 0 if there is none.
   WallTime last_issued(const std::string& name) const;
+  // Whether a master or chunkserver has used a certificate with this name in this term, or the name of one is
+  // unknown.
+  bool may_belong_to_server(const std::string& name) const;
   // Adds the certificates to a reply that has its chunkservers and sessions.
   void add_to(StatusReply& reply) const;
 

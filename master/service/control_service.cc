@@ -46,12 +46,15 @@ void ControlService::add_handlers(MethodTable& methods) {
     return chunks_.heartbeat(std::move(request));
   });
   methods.add<ChunkReportRequest>([this](auto request, auto) { return chunks_.chunk_report(std::move(request)); });
-  methods.add<RemoveServerRequest>([this](auto request, auto) { return chunks_.remove_server(request); });
+  methods.add<RemoveServerRequest>([this](auto request, auto rpc) { return remove_server(request, std::move(rpc)); });
   methods.add<CareForServerRequest>([this](auto request, auto) { return care_for_server(std::move(request)); });
   methods.add<CheckStopRequest>([this](auto request, auto) { return chunks_.check_stop(std::move(request)); });
   methods.add<SetBalancingRequest>([this](auto request, auto) { return chunks_.set_balancing(request); });
   methods.add<ServerDisksRequest>([this](auto request, auto) { return server_disks(request); });
-  methods.add<RevokeRequest>([this](auto request, auto) { return revoke(std::move(request)); });
+  methods.add<RevokeRequest>([this](auto request, auto rpc) { return revoke(std::move(request), std::move(rpc)); });
+  methods.add<LockedSnapshotsRequest>(
+      [this](auto request, auto rpc) { return locked_snapshots(request, std::move(rpc)); });
+  methods.add<UnlockSnapshotsRequest>([this](auto request, auto) { return trees_.locks().unlock(std::move(request)); });
   methods.add<SetExportRequest>([this](auto request, auto) { return exports_.set_export(std::move(request)); });
   methods.add<RestoreStatusRequest>([this](auto request, auto) { return chunks_.restore_status(request); });
   methods.add<AcceptRestoreRequest>([this](auto, auto) { return chunks_.accept_restore(); });
@@ -81,10 +84,28 @@ Task<Result<ActivityReply>> ControlService::activity(ActivityRequest request) {
   });
 }
 
-Task<Result<RevokeReply>> ControlService::revoke(RevokeRequest request) {
+Task<Result<RemoveServerReply>> ControlService::remove_server(RemoveServerRequest request, RpcRequest rpc) {
+  const Result<void> may_lose = trees_.locks().check_may_endanger(*rpc.connection, "a removal that loses chunks");
+  const bool is_held_back = request.force && !may_lose;
+  if (is_held_back) request.force = false;
+  Result<RemoveServerReply> reply = co_await chunks_.remove_server(request);
+  if (is_held_back && reply.failed_with(ErrorCode::kNotEmpty)) co_return may_lose.error().in(reply.error().context);
+  co_return reply;
+}
+
+Task<Result<LockedSnapshotsReply>> ControlService::locked_snapshots(LockedSnapshotsRequest request, RpcRequest rpc) {
+  if (rights_.restricted(*rpc.connection))
+    co_return Error(ErrorCode::kAccess, "exports restrict this client: use an administrator's certificate");
+  Result<LockedSnapshotsReply> reply = co_await trees_.locks().list(request);
+  co_return reply;
+}
+
+Task<Result<RevokeReply>> ControlService::revoke(RevokeRequest request, RpcRequest rpc) {
   RevokeReply reply;
   if (!request.name.empty()) {
     Result<void> able = core_.require(Ability::kAccessRules);
+    if (able && certificates_.may_belong_to_server(request.name))
+      able = trees_.locks().check_may_endanger(*rpc.connection, "revoking a name that a server may use");
     if (!able) co_return able.error();
     // The issuer's clock may be ahead.
     const int64_t before_ns = std::max(core_.world().clock().wall().ns, certificates_.last_issued(request.name).ns + 1);

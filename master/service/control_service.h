@@ -38,7 +38,9 @@ class ControlService {
   Task<Result<CareForServerReply>> care_for_server(CareForServerRequest request);
   Task<Result<ServerDisksReply>> server_disks(ServerDisksRequest request);
   Task<Result<ActivityReply>> activity(ActivityRequest request);
-  Task<Result<RevokeReply>> revoke(RevokeRequest request);
+  Task<Result<RemoveServerReply>> remove_server(RemoveServerRequest request, RpcRequest rpc);
+  Task<Result<LockedSnapshotsReply>> locked_snapshots(LockedSnapshotsRequest request, RpcRequest rpc);
+  Task<Result<RevokeReply>> revoke(RevokeRequest request, RpcRequest rpc);
   Task<Result<StatusReply>> status(StatusRequest request);
   Task<Result<InfoReply>> info(InfoRequest request, RpcRequest rpc);
   // Returns an error if the client may not know of this inode.

@@ -19,7 +19,7 @@ struct Leadership::Leader {
         sessions(core, kept),
         chunks(core, owner.connections_, kept.unheld, kept.nearness, settings.chunks,
                [this] { return sessions.older_mount(); }),
-        trees(core, kept, sessions, chunks),
+        trees(core, kept, sessions, chunks, settings.snapshot_lock_max),
         rights(core, kept.leases, kept.open_files),
         events(core, [this] { return chunks.overview().servers(); }),
         meta(core, kept, sessions, chunks, trees, rights, events, settings.inodes_max),

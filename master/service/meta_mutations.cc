@@ -102,6 +102,9 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePo
   }
   if (prepared.not_empty) (void)co_await kept_.recalls.ask_all(prepared.not_empty->id(), deadline);  // it was emptied
   finish(session, what, prepared.change.id(), *reply);
+  if (!reply->repeated) co_return reply;
+  const Result<void> checked = co_await chunks_.void_locked(reply->grants);
+  if (!checked) co_return checked.error();
   co_return reply;
 }
 

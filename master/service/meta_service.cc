@@ -111,8 +111,9 @@ void MetaService::add_handlers(MethodTable& methods) {
   add(methods, &MetaService::tree_info);
   add<SnapshotChangesRequest>(
       methods, [this](auto ask, auto rpc) { return answer_snapshot_changes(core_, rights_, ask, *rpc.connection); });
-  add<MirrorInfoRequest>(
-      methods, [this](auto ask, auto rpc) { return answer_mirror_info(core_, rights_, ask, *rpc.connection); });
+  add<MirrorInfoRequest>(methods, [this](auto ask, auto rpc) {
+    return answer_mirror_info(core_, rights_, ask, *rpc.connection, trees_.locks().max_ms());
+  });
   add(methods, &MetaService::list_trash);
   add(methods, &MetaService::accounts);
   add(methods, &MetaService::report_activity);
@@ -254,8 +255,9 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
     reply = co_await locks_.change(std::move(request), rpc.deadline);
   } else {
     std::optional<TreeAction> action = tree_action_of(request.op);
+    std::string name = action ? rpc.connection->certificate().value_or(CertificateTerm()).identity.name : "";
     reply = co_await mutations_.apply(std::move(request), rpc.deadline);
-    if (reply && action) co_await events_.record(session, std::move(*action));
+    if (reply && action) co_await events_.record(session, std::move(*action), std::move(name));
   }
   ticket->reset();
   if (reply && !moved->empty()) co_await moves_.finish(session, std::move(*moved), rpc.deadline);
@@ -429,8 +431,12 @@ Task<Result<TreeInfoReply>> MetaService::tree_info(TreeInfoRequest request, RpcR
     ClientRights::limit(*client, request.user);
   SessionRecord asker = core_.machine().session(request.session).value_or(SessionRecord());
   if (request.claims) return read_claim_list(core_, std::move(request), std::move(asker));
-  return read_records(core_, [request, asker = std::move(asker)](const RecordReader& records) {
-    return request.subtrees ? read_subtrees(records, request) : read_tree_info(records, request, asker);
+  return read_records(core_, [request, asker = std::move(asker), now_ms = core_.log_time_ms(),
+                              lock_max_ms = trees_.locks().max_ms()](const RecordReader& records) {
+    Result<TreeInfoReply> info =
+        request.subtrees ? read_subtrees(records, request) : read_tree_info(records, request, asker, now_ms);
+    if (info) info->lock_max_ms = lock_max_ms;
+    return info;
   });
 }
 
@@ -576,7 +582,7 @@ Task<Result<GetLayoutReply>> MetaService::get_layout(GetLayoutRequest request, R
 }
 
 Task<Result<EmptyReply>> MetaService::report_bad_replica(ReportBadReplicaRequest request, RpcRequest rpc) {
-  if (!rights_.restricted(*rpc.connection)) chunks_.report_bad(std::move(request));  // a false report costs a copy
+  if (!rights_.restricted(*rpc.connection)) chunks_.report_bad(std::move(request));  // each report costs a read
   co_return EmptyReply{};
 }
 

@@ -72,7 +72,10 @@ class MetaService {
 
   Task<Result<MutationReply>> mutate(MutateRequest request, RpcRequest rpc);
   Task<Result<RepairMetadataReply>> repair_metadata(RepairMetadataRequest request, RpcRequest rpc) {
-    return repairs_.repair(std::move(request), rpc.deadline);
+    const Result<void> allowed = trees_.locks().check_may_endanger(*rpc.connection, "a repair");
+    if (!allowed) co_return allowed.error();
+    Result<RepairMetadataReply> reply = co_await repairs_.repair(std::move(request), rpc.deadline);
+    co_return reply;
   }
 
   Task<Result<EntryReply>> lookup(LookupRequest request, RpcRequest rpc);

@@ -16,7 +16,7 @@ Task<Result<SnapshotChangesReply>> answer_snapshot_changes(MasterCore& core, Cli
 }
 
 Task<Result<MirrorInfoReply>> answer_mirror_info(MasterCore& core, ClientRights& rights, MirrorInfoRequest request,
-                                                 RpcConnection& connection) {
+                                                 RpcConnection& connection, uint64_t lock_max_ms) {
   if (const ClientRights::ClientRef client = rights.restricted(connection)) ClientRights::limit(*client, request.user);
   const int64_t now = core.world().clock().wall().ns;
   const bool can_upgrade = core.all_have(Ability::kMirrorFields);  // the next MirrorOp then does
@@ -27,6 +27,7 @@ Task<Result<MirrorInfoReply>> answer_mirror_info(MasterCore& core, ClientRights&
       return reply;
     });
     if (!info) return info;
+    info->lock_max_ms = lock_max_ms;
     for (MirrorPin& pin : info->pins) {
       if (!machine.session(pin.session)) pin.session = {};
     }

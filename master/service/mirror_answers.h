@@ -9,6 +9,6 @@ namespace cairn {
 Task<Result<SnapshotChangesReply>> answer_snapshot_changes(MasterCore& core, ClientRights& rights,
                                                            SnapshotChangesRequest request, RpcConnection& connection);
 Task<Result<MirrorInfoReply>> answer_mirror_info(MasterCore& core, ClientRights& rights, MirrorInfoRequest request,
-                                                 RpcConnection& connection);
+                                                 RpcConnection& connection, uint64_t lock_max_ms);
 
 }  // namespace cairn

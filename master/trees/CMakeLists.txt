@@ -5,6 +5,8 @@ cairn_library(master_trees
     clone_limits.cc
     cold_savings.cc
     freezer.cc
+    locks/lock_warnings.cc
+    locks/snapshot_locks.cc
     mirror_expiry.cc
     mirror_statuses.cc
     mirror_watch.cc

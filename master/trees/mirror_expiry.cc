@@ -60,6 +60,9 @@ std::vector<uint64_t> MirrorExpiry::expired_in(const RecordReader& records, cons
   std::vector<uint64_t> expired;
   for (const size_t position : expired_snapshots(created, rules, static_cast<uint64_t>(waited / 1ms)))
     expired.push_back(epochs[position]);
+  std::erase_if(expired, [&](uint64_t epoch) {
+    return snapshot_with_epoch(records, tree, epoch)->lock.left_ms(core_.log_time_ms()) > 0;
+  });
   readers_.spare(expired, rules, core_.world().clock().now());
   expired.resize(std::min(expired.size(), kExpiredAtOnce));
   return expired;

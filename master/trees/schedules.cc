@@ -64,6 +64,7 @@ std::vector<uint64_t> Schedules::expired_in(const RecordReader& records, const T
   std::vector<uint64_t> expired;
   for (const size_t i : expired_snapshots(created, tree.schedule.keep, std::min(age_ms, tree.schedule.every_ms))) {
     const SnapshotRecord& snapshot = *scheduled[i];
+    if (snapshot.lock.left_ms(core_.log_time_ms()) > 0) continue;
     if (snapshot.unfilled == 0 && check_not_pinned(tree, snapshot.epoch)) expired.push_back(snapshot.epoch);
   }
   readers_.spare(expired, tree.schedule.keep, clock.now());
@@ -75,7 +76,8 @@ Task<Result<MutationReply>> Schedules::make(std::vector<InodeId> directories, Du
   SnapshotGate::Pass pass;
   Result<void> entered = co_await gate_.enter(pass, directories, TreeScope::below(directories), clock.now() + limit);
   if (!entered) co_return entered.error();
-  MakeSnapshots command{std::move(directories), scheduled_name(clock.wall().ns), pass.sessions_below()};
+  MakeSnapshots command{std::move(directories), scheduled_name(clock.wall().ns), pass.sessions_below(),
+                        locks_.usable_max_ms()};
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(std::move(command));
   co_return reply;
 }

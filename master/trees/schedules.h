@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/runtime/task_group.h"
+#include "master/trees/locks/snapshot_locks.h"
 #include "master/trees/snapshot_gate.h"
 #include "master/trees/snapshot_readers.h"
 
@@ -19,8 +20,12 @@ namespace cairn {
 
 class Schedules {
  public:
-  Schedules(MasterCore& core, SnapshotGate& gate, SnapshotReaders& readers)
-      : core_(core), gate_(gate), readers_(readers), tasks_(core.world().executor(), core.world().clock()) {}
+  Schedules(MasterCore& core, SnapshotGate& gate, SnapshotReaders& readers, const SnapshotLocks& locks)
+      : core_(core),
+        gate_(gate),
+        readers_(readers),
+        locks_(locks),
+        tasks_(core.world().executor(), core.world().clock()) {}
 
   // Starts the work that is due now. Call it every second.
   void start_due();
@@ -54,6 +59,7 @@ class Schedules {
   MasterCore& core_;
   SnapshotGate& gate_;
   SnapshotReaders& readers_;
+  const SnapshotLocks& locks_;
   std::map<InodeId, Failure> failures_;
   std::set<InodeId> running_;  // the directories of all groups
   // Directories in mirrors. They are always due, and would otherwise take the turns of all others.

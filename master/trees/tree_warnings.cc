@@ -1,7 +1,9 @@
 #include "master/trees/tree_warnings.h"
 
+#include <algorithm>
 #include <fmt/core.h>
 #include <functional>
+#include <iterator>
 
 #include "common/base/shell_word.h"
 #include "common/base/units.h"
@@ -11,6 +13,7 @@
 #include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/trees/tree_settings.h"
+#include "master/trees/locks/lock_warnings.h"
 #include "master/trees/retention.h"
 
 namespace cairn {
@@ -51,8 +54,9 @@ void warn_of_quotas(const RecordReader& records, std::vector<Warning>& warnings)
                                     fmt::format("{} more soft limits are exceeded", count - kWarningsMax)));
 }
 
-// A version is freed with the oldest snapshot that shows it, so the advice is to begin there.
-void warn_of_space(const RecordReader& records, std::vector<Warning>& warnings) {
+// A version is freed with the oldest snapshot that shows it, so the advice is to begin there. Locked ones are
+// left to lock_warnings().
+void warn_of_space(const RecordReader& records, const TreeSituation& situation, std::vector<Warning>& warnings) {
   std::multimap<uint64_t, std::pair<InodeId, std::string>, std::greater<>> by_bytes;
   records.trees.each([&](InodeId directory, const TreeRecord& tree) {
     uint64_t bytes = 0;
@@ -60,6 +64,7 @@ void warn_of_space(const RecordReader& records, std::vector<Warning>& warnings) 
     for (uint64_t epoch : tree.epochs) {
       const SnapshotRecord* snapshot = records.snapshots.find(epoch % kSnapshotSlots);
       if (!snapshot || snapshot->name.empty()) continue;
+      if (snapshot->lock.left_ms(situation.log_time_ms) > 0) continue;
       if (oldest.empty()) oldest = snapshot->name;
       bytes += snapshot->kept_bytes;
     }
@@ -84,7 +89,8 @@ std::vector<Warning> tree_warnings(const RecordReader& records, const TreeSituat
   std::vector<Warning> warnings;
   warn_of_schedules(records, situation, warnings);
   warn_of_quotas(records, warnings);
-  if (situation.nearly_full) warn_of_space(records, warnings);
+  if (situation.nearly_full) warn_of_space(records, situation, warnings);
+  std::ranges::move(lock_warnings(records, situation), std::back_inserter(warnings));
   return warnings;
 }
 

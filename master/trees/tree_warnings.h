@@ -14,6 +14,9 @@ struct TreeSituation {
   int64_t now = 0;                          // nanoseconds since 1970
   bool nearly_full = false;                 // even without the trash
   std::map<InodeId, std::string> failures;  // of schedules, by directory
+  uint64_t log_time_ms = 0;
+  uint64_t lock_max_ms = 0;
+  bool has_old_server = false;  // a chunkserver up to 0.5.0 is registered
 };
 
 // A few sentences for each of: overdue schedules, exceeded soft limits, snapshots that a full cluster should delete.

@@ -72,13 +72,14 @@ uint64_t bytes_saved_by_sharing(const CounterRecord& counters, const Census& cen
 }
 }  // namespace
 
-Trees::Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks)
+Trees::Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Duration lock_max)
     : core_(core),
       chunks_(chunks),
       orders_(core),
       freezer_(core, kept, sessions, chunks, orders_),
       gate_(core, sessions, kept.recalls, freezer_),
-      schedules_(core, gate_, readers_),
+      locks_(core, lock_max),
+      schedules_(core, gate_, readers_, locks_),
       clones_(core, sessions, kept.recalls),
       tending_(core, kept, sessions, chunks),
       work_(core.world().executor()),
@@ -172,6 +173,8 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
   Result<void> done = co_await begin_using();
   if (done) done = co_await upgrade();
   if (done && needs.upgrades_trash) done = co_await upgrade_trash();
+  if (done && SnapshotLocks::asks_for_lock(op)) done = co_await upgrade_to_level_12();
+  if (done) done = locks_.limit(op);
   if (!done) co_return done;
   if (needs.masters >= TreeNeeds::Masters::kIndexedTrees && !core_.machine().counters().trees.upgraded)
     co_return missing_ability(Ability::kIndexedTrees);
@@ -289,8 +292,12 @@ Task<std::vector<Warning>> Trees::warnings() {
     co_return std::vector<Warning>();
   // Deleting snapshots would not help servers that are down or take no chunks.
   const auto [total, free] = chunks_.overview().space_of_all();
-  TreeSituation situation{
-      .now = core_.world().clock().wall().ns, .nearly_full = free < total / kNearlyFullPart, .failures = {}};
+  TreeSituation situation{.now = core_.world().clock().wall().ns,
+                          .nearly_full = free < total / kNearlyFullPart,
+                          .failures = {},
+                          .log_time_ms = core_.log_time_ms(),
+                          .lock_max_ms = locks_.max_ms(),
+                          .has_old_server = locks_.has_old_server()};
   for (const auto& [directory, failure] : schedules_.failures())
     situation.failures[directory] = failure.reason;
   auto ask = [situation](Machine& machine, ReadMode mode) {

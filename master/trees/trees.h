@@ -12,6 +12,7 @@
 #include "common/runtime/task_group.h"
 #include "master/trees/clone_filler.h"
 #include "master/trees/cold_savings.h"
+#include "master/trees/locks/snapshot_locks.h"
 #include "master/trees/mirror_expiry.h"
 #include "master/trees/mirror_watch.h"
 #include "master/trees/schedules.h"
@@ -22,7 +23,8 @@ namespace cairn {
 
 class Trees {
  public:
-  Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks);
+  // `lock_max`: as for SnapshotLocks.
+  Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Duration lock_max);
   // Call this once, when the term begins.
   void start();
 
@@ -30,6 +32,7 @@ class Trees {
   CloneFiller& clones() { return clones_; }
   ColdSavings& savings() { return savings_; }
   MirrorWatch& mirrors() { return mirrors_; }
+  SnapshotLocks& locks() { return locks_; }
   SnapshotReaders& readers() { return readers_; }
 
   // ---- operations of sessions
@@ -70,6 +73,7 @@ class Trees {
   Freezer freezer_;
   SnapshotGate gate_;
   SnapshotReaders readers_;
+  SnapshotLocks locks_;
   MirrorExpiry expiry_{core_, chunks_, gate_, readers_};
   Schedules schedules_;
   CloneFiller clones_;

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "common/base/capability.h"
 #include "common/base/log.h"
 #include "common/base/units.h"
 #include "common/proto/methods.h"
@@ -353,6 +354,10 @@ bool ChunkWriter::all_accepted(Chain chain, Answers& answers) const {
 Task<bool> ChunkWriter::catch_up_all(Chain chain, Answers* answers) {
   for (const ReplicaAck& ack : answers->behind) {
     Result<void> caught_up = co_await catch_up(ack.server, ack.sequence, chain);
+    if (caught_up.failed_with(ErrorCode::kUnauthorized)) {  // the capability is void, and the replica is healthy
+      if (!answers->last_error) answers->last_error = caught_up.error();
+      co_return chain == this->chain();
+    }
     if (!caught_up) answers->add_failure(ack.server, caught_up.error());
   }
   const bool all_caught_up = answers->failed.empty() && !answers->behind.empty();
@@ -377,7 +382,10 @@ Task<Result<void>> ChunkWriter::catch_up(ServerId server, uint64_t from, Chain c
     if (!answer) co_return answer.error();
     if (chain != this->chain()) co_return Result<void>();
     note_acks(answer->reply.acks);
-    if (answer->reply.acks.empty() || answer->reply.acks.front().error != 0) {
+    const std::vector<ReplicaAck>& acks = answer->reply.acks;
+    if (!acks.empty() && acks.front().error == static_cast<uint16_t>(ErrorCode::kUnauthorized))
+      co_return Error(ErrorCode::kUnauthorized, acks.front().context);
+    if (acks.empty() || acks.front().error != 0) {
       co_return Error(ErrorCode::kMissingWrites, "the replica refuses the data that it missed");
     }
   }
@@ -394,7 +402,7 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::o
   for (const ReplicaAddress& replica : grant_.replicas) {
     if (lacks_room_ && servers_.slow(replica.address) && failed.size() > 1) std::erase(failed, replica.server);
   }
-  const bool news = servers_.is_news(failed.empty() ? ServerId() : failed.front());
+  const bool news = !reason.contains(kFencedReason) && servers_.is_news(failed.empty() ? ServerId() : failed.front());
   log_at(news ? LogLevel::kWarning : LogLevel::kDebug, "client.replica_failed",
          "chunk={} version={} failed={} reason={}", chain.chunk, chain.version,
          failed.empty() ? std::string("none") : to_string(failed.front()), quoted(reason));

@@ -69,6 +69,8 @@ Task<Result<OpenChunkReply>> FailedReplicas::replace_now(ReplicaFailedRequest re
   if (sealed_before) co_return Error(ErrorCode::kNoSpace, "no chunkserver had free space for " + chunk);
   if (found->session != request.session || found->state != ChunkState::kOpen)
     co_return Error(ErrorCode::kStale, chunk + " no longer belongs to this session");
+  const Result<void> writable = co_await raises_.check_not_locked(request.chunk);
+  if (!writable) co_return writable.error();
   note_failures(request, full);
   const std::vector<ServerId> without = full ? std::vector<ServerId>() : request.failed;
   Result<Raises::Raised> raised =

@@ -237,7 +237,7 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
   if (all_full) begin.survivors = {full_ones.front()};
   begin.joiners = joiners;
   std::vector<ServerId> survivors = begin.survivors;
-  Result<RaiseBegun> begun = co_await room_.core.propose_for<RaiseBegun>(std::move(begin));
+  Result<RaiseBegun> begun = co_await room_.core.propose_for<RaiseBegun>(std::move(begin), has_fences());
   // A survivor may have been marked since the record was read, because that does not take the chunk's lock.
   if (begun.failed_with(ErrorCode::kInvalid)) {
     found = co_await room_.record(chunk);
@@ -334,7 +334,7 @@ Task<Result<Raises::Raised>> Raises::finish_for_writer(ChunkId chunk, uint64_t v
     finish.replicas.push_back(answer.spec());
     raised.replicas.push_back(answer.server);
   }
-  Result<ReplyBody> finished = co_await room_.core.propose(std::move(finish));
+  Result<ReplyBody> finished = co_await room_.core.propose(std::move(finish), has_fences());
   if (!finished) co_return finished.error();
   pace_.finished(chunk, raised.sequence, room_.now());
   room_.chunk_log.done(ChunkLog::Done::kRaised, 1, "master.raised", "chunk={} version={} replicas={} sequence={}",
@@ -397,7 +397,7 @@ Task<Result<Raises::Raised>> Raises::finish_recovery(ChunkId chunk, uint64_t ver
   }
   finish.seal = FinishRaise::Seal{.length = source.status.length, .allocated_bytes = source.status.allocated_bytes};
   finish.sequence = sequence_for_log(room_, source.status.sequence);
-  Result<ReplyBody> finished = co_await room_.core.propose(std::move(finish));
+  Result<ReplyBody> finished = co_await room_.core.propose(std::move(finish), has_fences());
   if (!finished) co_return finished.error();
   room_.chunk_log.done(ChunkLog::Done::kRecovered, 1, "master.recovered", "chunk={} version={} source={} replicas={}",
                        chunk, version, source.server, raised.replicas.size());
@@ -414,6 +414,19 @@ Task<bool> Raises::is_in_snapshot(ChunkEntry entry) {
   };
   const Result<bool> is_shown = co_await room_.look(ask);
   co_return is_shown.value_or(false);
+}
+
+Task<Result<void>> Raises::check_not_locked(ChunkId chunk) {
+  if (!has_fences()) co_return Result<void>();
+  auto ask = [chunk](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [chunk](const RecordReader& records) -> Result<void> {
+      const std::optional<ChunkRecord> record = records.chunk(chunk);
+      if (!record || !may_be_in_snapshot(records, chunk, *record)) return {};
+      return Error(ErrorCode::kStale, "a snapshot shares chunk " + to_string(chunk) + ", or its file was removed");
+    });
+  };
+  Result<void> writable = co_await room_.core.read(ask);
+  co_return writable;
 }
 
 Task<Result<void>> Raises::recover(ChunkId chunk, bool left_only) {
@@ -467,6 +480,8 @@ Task<Result<OpenChunkReply>> Raises::open_reply(ChunkId chunk, SessionId session
   room_.nearness.order_chain(session, reply.grant.replicas);
   reply.grant.capability =
       room_.sign(chunk, raised.version, session, CapabilityRights::kRead | CapabilityRights::kWrite);
+  const Result<void> writable = co_await check_not_locked(chunk);
+  if (!writable) co_return writable.error();
   co_return reply;
 }
 

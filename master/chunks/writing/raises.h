@@ -51,6 +51,9 @@ class Raises {
   // Whether a snapshot shows the chunk. It may still be open then, but its writer gets no further version, so only a
   // recovery can change its replicas. False if the records cannot be read.
   Task<bool> is_in_snapshot(ChunkEntry entry);
+  // kStale if the cluster has had locks, and a snapshot shows the chunk. Await it after signing a capability for
+  // writing, and before passing that on: WriteFence voids only those from before a lock.
+  Task<Result<void>> check_not_locked(ChunkId chunk);
   // Recovers and seals the chunk. `left_only`: unless a live session has it open.
   Task<Result<void>> recover(ChunkId chunk, bool left_only = false);
   // Likewise, for a caller that holds the chunk's lock.
@@ -69,6 +72,9 @@ class Raises {
   void forget_old();
 
  private:
+  // Writers then need version bumps without any failure. These may use the log's reserve, or unsynced data would be
+  // lost.
+  bool has_fences() const { return room_.core.machine().counters().trees.last_lock_ms != 0; }
   struct Round;  // orders to several servers in parallel, and their answers
   // The servers that get new copies for a writer; none if the `copies` that stay are enough. `full_ones`: replicas that
   // leave for lack of space. `without` and `full` as for raise().

@@ -5,6 +5,7 @@
 
 #include "common/namespace/mirror_fields.h"
 #include "master/namespace/mirror/mirror_states.h"
+#include "master/namespace/snapshot_locks/lock_rules.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/accounts.h"
 #include "master/namespace/trees/claims.h"
@@ -24,6 +25,7 @@ DirectorySettings own_settings(const RecordReader& records, InodeId directory, I
   if (const TreeRecord* tree = records.trees.find(directory)) {
     settings.trash_ms = tree->trash_ms;
     if (tree->schedule.every_ms != 0) settings.schedule = tree->schedule;
+    settings.schedule.lock_ms = 0;  // each site decides about its own locks
   }
   const AccountRecord* account = records.accounts.find({AccountKind::kTree, directory.value});
   if (directory != top && account != nullptr && account->limits.any()) settings.limits = account->limits;
@@ -60,8 +62,12 @@ void spare_snapshots(Transaction& tx, const TreeRecord& tree) {
 void carry_times(OpContext& op, const DirectorySettings& settings) {
   TreeRecord tree = tree_of(op.tx, settings.directory);
   if (!keeps_as_much(tree.schedule, settings.schedule)) spare_snapshots(op.tx, tree);
-  if (tree.schedule != settings.schedule) tree.scheduled = op.now;
-  tree.schedule = settings.schedule;
+  Schedule schedule = settings.schedule;
+  schedule.lock_ms = schedule.every_ms == 0 ? 0 : tree.schedule.lock_ms;
+  if (std::exchange(tree.schedule, schedule) != schedule) {
+    tree.scheduled = op.now;
+    note_rules_changed(op.tx, tree);
+  }
   tree.trash_ms = settings.trash_ms;
   put_tree(op.tx, settings.directory, std::move(tree));
 }

@@ -9,6 +9,7 @@
 #include "master/namespace/mirror/carried_settings.h"
 #include "master/namespace/mirror/mirror_change.h"
 #include "master/namespace/mirror/mirror_states.h"
+#include "master/namespace/snapshot_locks/lock_rules.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/claims.h"
 #include "master/namespace/trees/tree_settings.h"
@@ -150,6 +151,8 @@ Result<void> finish_round(MirrorChangeContext& change, MirrorRecord& mirror, con
     snapshot.origin = round.target;
     snapshot.current_at = round.current_at;
     mirror.base = *epoch;
+    std::optional<LockCounts> locks;
+    if (!reverts) lock_by_policy(change.op.tx, *epoch, lock_policy(change.tree, change.asked.lock_ms), locks);
   } else {
     mirror.since = change.now();
     mirror.check = {.source_repaired_at = mirror.check.source_repaired_at};

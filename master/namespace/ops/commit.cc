@@ -78,6 +78,8 @@ void commit_overwritten(OpContext& op, const CommitOp::Overwritten& c) {
   const std::optional<ChunkRecord> before = op.tx.chunk(c.chunk);
   if (!before || before->state != ChunkState::kOpen || !check_ownership(*before, op.session, c.version)) return;
   if (c.sequence <= before->sequence) return;
+  // A false number would make all copies outdated. Masters up to 0.5.0 never lead a cluster with locks.
+  if (op.tx.counters().trees.last_lock_ms != 0 && may_be_in_snapshot(op.tx, c.chunk, *before)) return;
   ChunkRecord chunk = *before;
   chunk.sequence = c.sequence;
   write_chunk(op.tx, c.chunk, &*before, chunk);

@@ -8,6 +8,7 @@
 #include "master/namespace/mirror/mirror_change.h"
 #include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/mirror/mirror_states.h"
+#include "master/namespace/snapshot_locks/lock_rules.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/snapshot_view.h"
 #include "master/namespace/trees/tree_settings.h"
@@ -86,7 +87,10 @@ Result<MutationReply> apply_op(OpContext& op, const MirrorOp& asked) {
   tree.mirror = std::move(change.tree.mirror);
   tree.pins = std::move(change.tree.pins);
   tree.claim = std::move(change.tree.claim);
-  if (asked.change == MirrorChange::kReport && asked.stores_keep) tree.keep = MirrorKeep{.rules = asked.keep};
+  if (asked.change == MirrorChange::kReport && asked.stores_keep) {
+    tree.keep = MirrorKeep{.rules = asked.keep, .lock_ms = asked.lock_ms};
+    note_rules_changed(op.tx, tree);
+  }
   if (!change.upgraded()) drop_level_12_fields(tree);
   put_tree(op.tx, asked.directory, std::move(tree));
   if (changes_snapshots(asked.change)) delete_unneeded(op.tx, asked);

@@ -105,6 +105,7 @@ Reply apply_command(Transaction& tx, const NoteEvents& note);
 Reply apply_command(Transaction& tx, const TendTrees& tend);
 Reply apply_command(Transaction& tx, const MakeSnapshots& make);
 Reply apply_command(Transaction& tx, const DeleteSnapshots& remove);
+Reply apply_command(Transaction& tx, const UnlockSnapshots& unlock);
 Reply apply_command(Transaction& tx, const FillDirectory& fill);
 Reply apply_command(Transaction& tx, const UpgradeTrees& upgrade);
 Reply apply_command(Transaction& tx, const KeepRemovedLinks& keep);

@@ -4,6 +4,7 @@
 #include "common/base/units.h"
 #include "master/namespace/ops/many_names.h"
 #include "master/namespace/ops/ops.h"
+#include "master/namespace/snapshot_locks/lock_rules.h"
 #include "master/namespace/trees/history.h"
 #include "master/namespace/trees/name_places.h"
 #include "master/namespace/trees/trash.h"
@@ -37,7 +38,10 @@ InodeRecord recreate_directory(Transaction& tx, const Trashed& old) {
   tree.rate = old.entry.settings.rate;
   tree.owner_snapshots = old.entry.settings.owner_snapshots;
   tree.schedule = old.entry.settings.schedule;
-  if (tree.schedule.every_ms != 0) tree.scheduled = tx.context().wall_ns;
+  if (tree.schedule.every_ms != 0) {
+    tree.scheduled = tx.context().wall_ns;
+    note_rules_changed(tx, tree);
+  }
   if (tree.trash_ms) ++tx.counters().trees.rules_version;
   put_tree(tx, directory.attributes.inode, std::move(tree));
   return directory;

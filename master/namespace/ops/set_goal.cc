@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "master/namespace/ops/ops.h"
+#include "master/namespace/snapshot_locks/lock_rules.h"
 #include "master/namespace/tree.h"
 
 namespace cairn {
@@ -14,6 +15,9 @@ Result<MutationReply> apply_op(OpContext& op, const SetGoalOp& set) {
   if (!inode) return inode.error();
   Attributes& a = inode->attributes;
   const std::pair before(a.goal, inode->cold_goal);
+  const Result<void> kept =
+      check_goals_kept(op.tx, *inode, set.goal.is_set() ? set.goal : a.goal, set.sets_cold ? cold : inode->cold_goal);
+  if (!kept) return kept.error();
   if (set.sets_cold) inode->cold_goal = cold;
   if (set.goal.is_set()) a.goal = set.goal;
   if (set.min_copies != 0) a.min_copies = set.min_copies;

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "master/namespace/ops/ops.h"
+#include "master/namespace/snapshot_locks/lock_rules.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/tree_settings.h"
 
@@ -20,6 +21,8 @@ Result<void> check_settings(const Transaction& tx, const SetTreeOp& set, const I
     return Error(ErrorCode::kPermission, "only root may do this");
   if (set.schedule && !set.user.admin && tree_of(tx, set.directory).schedule.by_admin)
     return Error(ErrorCode::kPermission, "root has set this schedule, so only root may change it");
+  if (set.schedule && set.schedule->lock_ms > 0 && !set.user.admin)
+    return Error(ErrorCode::kPermission, "only root may lock snapshots");
   if (set.schedule) return may_snapshot(tx, set.user, directory);
   if (set.user.admin || set.user.uid == directory.attributes.uid) return {};
   return Error(ErrorCode::kPermission, "only the directory's owner or root may do this");
@@ -30,6 +33,7 @@ Result<void> check_settings(const Transaction& tx, const SetTreeOp& set, const I
 bool is_valid(const Schedule& schedule) {
   auto fits = [](uint64_t ms) { return ms >= kScheduleEveryMinMs && ms <= kTreeTimeMaxMs; };
   return (schedule.every_ms == 0 || fits(schedule.every_ms)) && schedule.keep.size() <= kKeepRulesMax &&
+         schedule.lock_ms <= kTreeTimeMaxMs &&
          std::ranges::all_of(schedule.keep, [&](KeepRule rule) { return fits(rule.for_ms) && fits(rule.every_ms); });
 }
 
@@ -48,11 +52,13 @@ Result<void> store_settings(OpContext& op, const SetTreeOp& set) {
   tree.rate = {.bytes_per_second = set.bytes_per_second.value_or(tree.rate.bytes_per_second),
                .changes_per_second = set.changes_per_second.value_or(tree.rate.changes_per_second)};
   if (set.schedule) {
-    const bool by_admin = tree.schedule.by_admin || set.schedule->by_admin;  // commands of 0.3.0 lack the flag
-    tree.schedule = *set.schedule;
+    const bool by_admin = tree.schedule.by_admin || set.schedule->by_admin ||
+                          set.schedule->lock_ms > 0;  // commands of 0.3.0 lack the flag
+    const Schedule before = std::exchange(tree.schedule, *set.schedule);
     tree.schedule.by_admin = by_admin && set.user.admin && tree.schedule.every_ms != 0;
     if (tree.schedule.by_admin) op.tx.counters().trees.needs_level_10 = true;
     tree.scheduled = op.now;
+    if (tree.schedule != before) note_rules_changed(op.tx, tree);
   }
   put_tree(op.tx, set.directory, std::move(tree));
   return {};

@@ -6,6 +6,7 @@
 #include "common/base/crc32c.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
+#include "master/namespace/snapshot_locks/lock_rules.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/snapshot_view.h"
 #include "master/namespace/trees/tree_settings.h"
@@ -96,6 +97,7 @@ Result<uint64_t> make_named_snapshot(Transaction& tx, InodeId directory, const s
 Result<void> delete_snapshot(Transaction& tx, uint64_t epoch) {
   const SnapshotRecord* found = tx.snapshots.find(epoch % kSnapshotSlots);
   if (!found || found->epoch != epoch || found->deleting) return ErrorCode::kNotFound;
+  if (Result<void> unlocked = check_unlocked(tx, *found); !unlocked) return unlocked;
   if (found->unfilled > 0)
     return Error(ErrorCode::kBusy, "a clone of this snapshot is still being filled: try again in a moment");
   TreeRecord tree = tree_of(tx, found->root);
@@ -114,12 +116,14 @@ Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot) {
   Result<InodeRecord> directory = find_directory(op.tx, snapshot.directory);
   if (!directory) return directory.error();
   Result<void> done = may_snapshot(op.tx, snapshot.user, *directory);
-  if (done && snapshot.remove) {
+  if (done && snapshot.lock_ms > 0 && !snapshot.user.admin)
+    done = Error(ErrorCode::kPermission, "only root may lock snapshots");
+  if (done && (snapshot.remove || snapshot.lock_only)) {
     const SnapshotRecord* found = find_snapshot(op.tx, snapshot.directory, snapshot.name);
     if (!found) return Error(ErrorCode::kNotFound, "there is no snapshot with this name: see 'cairn snapshot list'");
-    if (found->by_admin && !snapshot.user.admin)
+    if (snapshot.remove && found->by_admin && !snapshot.user.admin)
       return Error(ErrorCode::kPermission, "root has taken or scheduled this snapshot, so only root may delete it");
-    done = delete_snapshot(op.tx, found->epoch);
+    done = snapshot.remove ? delete_snapshot(op.tx, found->epoch) : lock_by_hand(op.tx, found->epoch, snapshot.lock_ms);
     return done ? Result<MutationReply>(MutationReply{}) : done.error();
   }
   if (done) done = check_snapshot_name(op.tx, snapshot.directory, snapshot.name);
@@ -133,7 +137,8 @@ Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot) {
     op.tx.counters().trees.needs_level_10 = true;
     op.tx.snapshots.edit(*made % kSnapshotSlots).by_admin = snapshot.user.admin;
   }
-  return MutationReply{};
+  done = lock_by_hand(op.tx, *made, snapshot.lock_ms);
+  return done ? Result<MutationReply>(MutationReply{}) : done.error();
 }
 
 // A directory that fails stops no other one. The reply has its position and the reason.
@@ -141,15 +146,18 @@ Reply apply_command(Transaction& tx, const MakeSnapshots& make) {
   if (Result<void> frozen = check_frozen(tx, make.sessions_below); !frozen) return frozen.error();
   MutationReply reply;
   ShownSlots shown(tx);
+  std::optional<LockCounts> locks;
   for (uint32_t i = 0; i < make.directories.size(); ++i) {
     const TreeRecord* tree = tx.trees.find(make.directories[i]);
     if (!tree || tree->schedule.every_ms == 0) continue;
+    const LockPolicy policy = lock_policy(*tree, make.lock_max_ms);
     tx.savepoint();
     Result<void> named = check_snapshot_name(tx, make.directories[i], make.name);
     if (named) named = check_no_mirror(tx, make.directories[i]);
     Result<uint64_t> made = named ? make_snapshot(tx, make.directories[i], make.name, true) : named.error();
     if (made) {
       shown.assign(tx.snapshots.edit(*made % kSnapshotSlots), *made);
+      lock_by_policy(tx, *made, policy, locks);
       continue;
     }
     tx.rollback();

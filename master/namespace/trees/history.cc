@@ -155,6 +155,10 @@ bool is_read_only(const RecordReader& records, ChunkId id, const ChunkRecord& ch
   return ref && ref->chunk == id && is_frozen(records, chunk.owner, *ref);
 }
 
+bool may_be_in_snapshot(const RecordReader& records, ChunkId id, const ChunkRecord& chunk) {
+  return chunk.refs > 0 && (is_read_only(records, id, chunk) || !records.inode(chunk.owner));
+}
+
 bool awaits_names(const RecordReader& records, InodeId file) {
   const TreeCounters& counters = records.counters().trees;
   return counters.unfilled > 0 && counters.clone_links > 0 && records.exists(linked_copy_key(file));

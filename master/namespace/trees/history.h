@@ -25,6 +25,8 @@ uint64_t newest_snapshot(const RecordReader& records, const Spans& spans, uint64
 bool is_frozen(const RecordReader& records, InodeId inode, const ChunkRef& ref);
 // Other files share the chunk, or a snapshot shows it. Its file may be in the trash.
 bool is_read_only(const RecordReader& records, ChunkId id, const ChunkRecord& chunk);
+// Likewise, or its file was removed: the refs of a large file only become versions later.
+bool may_be_in_snapshot(const RecordReader& records, ChunkId id, const ChunkRecord& chunk);
 // True for the copy of a file with hard links while clones are being filled. It may still get names in directories that
 // snapshots already contain, so all snapshots count as containing it.
 bool awaits_names(const RecordReader& records, InodeId file);

@@ -147,8 +147,17 @@ Result<TermsReply> read_terms(const RecordReader& records, InodeId id) {
                     .reserved_to = records.counters().trees.upgraded ? reserved_to(*inode) : 0};
 }
 
+SnapshotInfo snapshot_info(const SnapshotRecord& snapshot, uint64_t now_ms) {
+  return {.name = snapshot.name,
+          .epoch = snapshot.epoch,
+          .created = snapshot.created,
+          .kept_bytes = snapshot.kept_bytes,
+          .scheduled = snapshot.scheduled,
+          .locked_ms = snapshot.lock.left_ms(now_ms)};
+}
+
 Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfoRequest& request,
-                                     const SessionRecord& asker) {
+                                     const SessionRecord& asker, uint64_t now_ms) {
   if (Result<InodeRecord> directory = find_directory(records, request.directory); !directory) return directory.error();
   TreeInfoReply reply;
   reply.trash_ms = trash_time(records, request.directory).ms;
@@ -167,7 +176,7 @@ Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfo
     if (!snapshot || snapshot->name.empty()) continue;
     reply.more = bytes >= kPageBytes;
     if (reply.more) break;
-    reply.snapshots.push_back({snapshot->name, *epoch, snapshot->created, snapshot->kept_bytes, snapshot->scheduled});
+    reply.snapshots.push_back(snapshot_info(*snapshot, now_ms));
     bytes += kTrashItemBytes + snapshot->name.size();
   }
   return reply;

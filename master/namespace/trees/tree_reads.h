@@ -13,8 +13,10 @@
 namespace cairn {
 
 Result<TermsReply> read_terms(const RecordReader& records, InodeId inode);
+// `now_ms`: the log time.
+SnapshotInfo snapshot_info(const SnapshotRecord& snapshot, uint64_t now_ms);
 Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfoRequest& request,
-                                     const SessionRecord& asker = {});
+                                     const SessionRecord& asker = {}, uint64_t now_ms = 0);
 // The number of open sessions, by host and mountpoint.
 using SessionCounts = std::map<std::pair<std::string, std::string>, uint32_t>;
 // Answers a request with `claims`, in the order of their inodes.

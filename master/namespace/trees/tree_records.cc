@@ -26,11 +26,12 @@ static void visit(auto& io, TreeCounters& v) {
   io(v.name_index, v.index_next, v.indexed, v.last_epoch, v.deleting, v.counting, v.rules_version, v.trash_trees,
      v.limited_trees, v.limited_owners, v.trash_entries, v.trash_stored_bytes, v.trash_from_ms, v.unfilled, v.fill_from,
      v.clone_links);
-  const bool rated = v.rated_trees != 0;
+  const bool rated = v.rated_trees != 0 || v.last_lock_ms != 0;
   if (io.has_more(v.upgraded || rated)) io(v.upgraded, v.trash_index, v.trash_index_next, v.trash_from_index);
   if (io.has_more(v.had_claims || v.keeps_links || rated)) io(v.had_claims);
   if (io.has_more(v.keeps_links || rated)) io(v.keeps_links);
   if (io.has_more(rated)) io(v.rated_trees);
+  if (io.has_more(v.last_lock_ms != 0)) io(v.last_lock_ms);
 }
 static void visit(auto& io, KeepRule& v) {
   io(v.for_ms, v.every_ms);
@@ -89,20 +90,29 @@ void drop_level_12_fields(TreeRecord& tree) {
 
 static void visit(auto& io, TreeRecord& v) {
   io(v.trash_ms, v.owner_snapshots, v.schedule.every_ms, v.schedule.keep, v.scheduled, v.epochs, v.named, v.change);
-  const bool mirrors = v.mirror || !v.pins.empty() || v.keep;
+  const bool locks = v.schedule.lock_ms != 0 || (v.keep && v.keep->lock_ms != 0) || v.rules_changed != 0;
+  const bool mirrors = v.mirror || !v.pins.empty() || v.keep || locks;
   const bool since_rates = v.rate.any() || mirrors;
   if (io.has_more(v.trash_limit_ms || v.schedule.by_admin || v.claim || since_rates))
     io(v.trash_limit_ms, v.schedule.by_admin);
   if (io.has_more(v.claim || since_rates)) io(v.claim);
   if (io.has_more(since_rates)) io(v.rate.bytes_per_second, v.rate.changes_per_second);
   if (io.has_more(mirrors)) io(v.mirror, v.pins);
-  if (io.has_more(has_level_12_fields(v))) each_level_12_field(v, io);
+  if (io.has_more(has_level_12_fields(v) || locks)) each_level_12_field(v, io);
+  if (!io.has_more(locks)) return;
+  io(v.schedule.lock_ms, v.rules_changed);
+  if (v.keep) io(v.keep->lock_ms);
+}
+static void visit(auto& io, SnapshotLock& v) {
+  io(v.automatic_end_ms, v.length_ms, v.period_ms, v.manual_end_ms, v.manual_at);
 }
 static void visit(auto& io, SnapshotRecord& v) {
   io(v.epoch, v.root, v.name, v.created, v.scheduled, v.kept_bytes, v.unfilled, v.deleting, v.deleted_to);
-  const bool of_mirror = v.life != SnapshotLife::kLasting || v.origin;
-  if (io.has_more(v.by_admin || v.shown_slot != 0 || of_mirror)) io(v.by_admin, v.shown_slot);
-  if (io.has_more(of_mirror)) io(v.life, v.origin, v.current_at);
+  const bool has_lock = v.lock != SnapshotLock();
+  const bool since_mirrors = v.life != SnapshotLife::kLasting || v.origin || has_lock;
+  if (io.has_more(v.by_admin || v.shown_slot != 0 || since_mirrors)) io(v.by_admin, v.shown_slot);
+  if (io.has_more(since_mirrors)) io(v.life, v.origin, v.current_at);
+  if (io.has_more(has_lock)) io(v.lock);
 }
 static void visit(auto& io, VersionRecord& v) {
   io(v.since, v.spans, v.value);
@@ -122,6 +132,7 @@ static void visit(auto& io, AccountRecord& v) {
 static void visit(auto& io, RemovedSettings& v) {
   io(v.rate.bytes_per_second, v.rate.changes_per_second, v.owner_snapshots, v.schedule.every_ms, v.schedule.keep,
      v.schedule.by_admin);
+  if (io.has_more(v.schedule.lock_ms != 0)) io(v.schedule.lock_ms);
 }
 static void visit(auto& io, TrashRecord& v) {
   io(v.name, v.root, v.removed_by, v.removed, v.removed_index, v.bytes, v.stored_bytes, v.trees, v.trash_ms,

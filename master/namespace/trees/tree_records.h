@@ -73,6 +73,7 @@ struct TreeCounters {
   bool had_claims = false;        // a directory has had a claim
   bool keeps_links = false;       // KeepRemovedLinks was applied
   uint64_t rated_trees = 0;       // directories with a rate limit
+  uint64_t last_lock_ms = 0;      // log time when a snapshot last got a lock; 0: never
 
   bool indexes_trash() const { return trash_index == TrashIndex::kClearing || trash_index == TrashIndex::kBuilding; }
   TreeRules rules() const { return {rules_version, trash_trees > 0, limited_trees > 0, limited_owners > 0}; }
@@ -101,6 +102,7 @@ struct TreeRecord {
   std::optional<MirrorRecord> mirror;  // the directory is one; it then also has a claim
   std::vector<MirrorPin> pins;         // of the mirrors whose source it is
   std::optional<MirrorKeep> keep;      // it is a mirror, or has been one
+  int64_t rules_changed = 0;           // when `schedule` or `keep` last changed; only in clusters with locks
   bool operator==(const TreeRecord&) const = default;
 };
 
@@ -113,6 +115,18 @@ enum class SnapshotLife : uint8_t {
   kWhileNeeded = 1,  // as soon as no mirror needs it
   kExpiring = 2,     // by the rules of `--keep`
   kKept = 3,         // not until `cairn mirror keep --release` makes it kExpiring; needs apply level 12
+};
+
+// Keeps a snapshot from being deleted (snapshot_locks/lock_rules.h). The ends are in log time; 0: no such lock.
+struct SnapshotLock {
+  // From a schedule or a mirror, which has set a lock of `length_ms` once per `period_ms`.
+  uint64_t automatic_end_ms = 0, length_ms = 0, period_ms = 0;
+  uint64_t manual_end_ms = 0;
+  int64_t manual_at = 0;  // when it began. An extension keeps this, so that `unlock --since` spares the lock
+
+  uint64_t end_ms() const { return std::max(automatic_end_ms, manual_end_ms); }
+  uint64_t left_ms(uint64_t now_ms) const { return end_ms() - std::min(end_ms(), now_ms); }
+  bool operator==(const SnapshotLock&) const = default;
 };
 
 // Key: the slot, which is the epoch modulo kSnapshotSlots.
@@ -131,6 +145,7 @@ struct SnapshotRecord {
   SnapshotLife life = SnapshotLife::kLasting;
   StateId origin = {};     // a mirror has received this state; none: the snapshot is an original
   int64_t current_at = 0;  // with `origin`: as in MirrorState
+  SnapshotLock lock = {};  // needs apply level 12
 };
 
 // An old record that snapshots show. Key: the live key, with the cluster's last epoch at the time of the change.

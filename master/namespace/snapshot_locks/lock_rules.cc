@@ -1,0 +1,221 @@
+#include "master/namespace/snapshot_locks/lock_rules.h"
+
+#include <algorithm>
+#include <array>
+#include <fmt/core.h>
+#include <ranges>
+#include <set>
+
+#include "common/base/quantity.h"
+#include "common/coding/code.h"
+#include "common/namespace/snapshot_inodes.h"
+#include "master/namespace/ops/ops.h"
+#include "master/namespace/trees/history.h"
+#include "master/namespace/trees/snapshot_view.h"
+#include "master/namespace/trees/tree_settings.h"
+
+namespace cairn {
+namespace {
+
+constexpr int64_t kLockMsNs = 1'000'000;
+
+// Whether the directory has a snapshot from the same period with an automatic lock of this length or more.
+bool period_has_lock(const RecordReader& records, const SnapshotRecord& snapshot, uint64_t period_ms, uint64_t for_ms) {
+  const auto period_of = [period_ms](const SnapshotRecord& one) {
+    return one.created / kLockMsNs / static_cast<int64_t>(period_ms);
+  };
+  for (const uint64_t epoch : records.trees.find(snapshot.root)->epochs | std::views::reverse) {
+    const SnapshotRecord* other = records.snapshots.find(epoch % kSnapshotSlots);
+    if (other == nullptr || other->lock.length_ms == 0) continue;
+    if (period_of(*other) != period_of(snapshot)) return false;
+    if (other->lock.length_ms >= for_ms) return true;
+  }
+  return false;
+}
+
+// Each lock changes the time, also within one millisecond, so that the leader sets another fence.
+void note_new_lock(Transaction& tx) {
+  uint64_t& last_ms = tx.counters().trees.last_lock_ms;
+  last_ms = std::max(tx.context().log_time_ms, last_ms + 1);
+}
+
+std::string lock_end_text(const Transaction& tx, const SnapshotRecord& snapshot) {
+  const auto left_ms = static_cast<int64_t>(snapshot.lock.left_ms(tx.context().log_time_ms));
+  return utc_text(tx.context().wall_ns + left_ms * kLockMsNs);
+}
+
+// Of `places` servers, machines or domains. With too few of them, one has several parts of a code.
+size_t losses_survived(Goal goal, size_t places) {
+  const std::optional<Code> code = code_of(goal);
+  if (!code) return std::min<size_t>(goal.copies(), places) - 1;
+  return code->parity / ((code->data + code->parity + places - 1) / places);
+}
+
+bool is_as_safe(const Transaction& tx, Goal goal, Goal cold_goal, const InodeRecord& before) {
+  if (goal.copies() < before.attributes.goal.copies()) return false;
+  const Goal now = cold_goal.is_set() ? cold_goal : goal;
+  const Goal was = before.cold_goal.is_set() ? before.cold_goal : before.attributes.goal;
+  // All disks with a label may be in one room.
+  if (goal.label() != 0 && goal.label() != before.attributes.goal.label()) return false;
+  if (now.label() != 0 && now.label() != was.label()) return false;
+  // An administrator can begin and end drains, so the goal must be as safe with and without these servers.
+  std::set<std::string_view> machines, staying_machines, domains;
+  size_t staying = 0;
+  for (const auto& [id, server] : tx.servers_before()) {
+    const std::string& machine = server.host.empty() ? server.address : server.host;
+    machines.insert(machine);
+    domains.insert(std::string_view(server.domain).substr(0, server.domain.find('/')));
+    if (server.draining) continue;
+    staying_machines.insert(machine);
+    ++staying;
+  }
+  // Servers may be added later.
+  const std::array counts{tx.servers_before().size(), machines.size(), domains.size(), staying,
+                          staying_machines.size(),    size_t{kMaxGoal}};
+  return std::ranges::all_of(counts, [&](size_t places) {
+    return places == 0 || losses_survived(now, places) >= losses_survived(was, places);
+  });
+}
+
+bool contains_epoch(const Spans& spans, const SnapshotRecord& snapshot) {
+  return std::ranges::any_of(spans, [&snapshot](const Span& span) {
+    return (!span.root || span.root == snapshot.root) && snapshot.epoch >= span.first && snapshot.epoch <= span.last;
+  });
+}
+
+}  // namespace
+
+std::vector<KeepRule> LockPolicy::locks() const {
+  if (lock_ms == 0) return {};
+  if (rules.empty()) return {{.for_ms = lock_ms, .every_ms = every_ms}};
+  std::vector<KeepRule> all;
+  all.reserve(rules.size());
+  for (const KeepRule& rule : rules)
+    all.push_back({.for_ms = std::min(rule.for_ms, lock_ms), .every_ms = std::max(rule.every_ms, every_ms)});
+  return all;
+}
+
+LockPolicy lock_policy(const TreeRecord& tree, uint64_t lock_max_ms) {
+  if (tree.mirror) {
+    if (!tree.keep) return {};
+    return {.lock_ms = std::min(tree.keep->lock_ms, lock_max_ms), .every_ms = 0, .rules = tree.keep->rules};
+  }
+  const Schedule& schedule = tree.schedule;
+  if (schedule.every_ms == 0) return {};
+  return {.lock_ms = std::min(schedule.lock_ms, lock_max_ms), .every_ms = schedule.every_ms, .rules = schedule.keep};
+}
+
+LockCounts::LockCounts(const RecordReader& records, uint64_t now_ms) {
+  records.snapshots.each([&](uint64_t, const SnapshotRecord& snapshot) {
+    if (snapshot.lock.left_ms(now_ms) == 0) return;
+    for (Count* count : {&cluster_, &directories_[snapshot.root]}) {
+      ++count->all;
+      count->manual += snapshot.lock.manual_end_ms > now_ms ? 1 : 0;
+    }
+  });
+}
+
+LockCounts::Count LockCounts::of(InodeId directory) const {
+  const auto found = directories_.find(directory);
+  return found == directories_.end() ? Count() : found->second;
+}
+
+void LockCounts::add_automatic(InodeId directory) {
+  ++cluster_.all;
+  ++directories_[directory].all;
+}
+
+// A rule keeps the first snapshot of each period, as in expired_snapshots().
+void lock_by_policy(Transaction& tx, uint64_t epoch, const LockPolicy& policy, std::optional<LockCounts>& counts) {
+  const std::vector<KeepRule> locks = policy.locks();
+  if (locks.empty()) return;
+  const SnapshotRecord& snapshot = *tx.snapshots.find(epoch % kSnapshotSlots);
+  KeepRule longest;
+  for (size_t i = 0; i < locks.size(); ++i) {
+    if (!policy.rules.empty() && period_has_lock(tx, snapshot, policy.rules[i].every_ms, locks[i].for_ms)) continue;
+    if (locks[i].for_ms > longest.for_ms) longest = locks[i];
+  }
+  if (longest.for_ms == 0) return;
+  const uint64_t now_ms = tx.context().log_time_ms;
+  if (!counts) counts.emplace(tx, now_ms);
+  if (counts->is_full(snapshot.root)) return;
+  counts->add_automatic(snapshot.root);
+  tx.snapshots.edit(epoch % kSnapshotSlots).lock = {
+      .automatic_end_ms = now_ms + longest.for_ms, .length_ms = longest.for_ms, .period_ms = longest.every_ms};
+  note_new_lock(tx);
+}
+
+Result<void> lock_by_hand(Transaction& tx, uint64_t epoch, uint64_t lock_ms) {
+  const uint64_t now_ms = tx.context().log_time_ms;
+  const SnapshotRecord& snapshot = *tx.snapshots.find(epoch % kSnapshotSlots);
+  const uint64_t left_ms = snapshot.lock.left_ms(now_ms);
+  if (lock_ms > kTreeTimeMaxMs) return Error(ErrorCode::kInvalid, "a lock lasts at most 100 years");
+  if (lock_ms <= left_ms) return {};
+  if (snapshot.lock.manual_end_ms <= now_ms) {
+    const LockCounts counts(tx, now_ms);
+    if (counts.of(snapshot.root).manual >= kManualLocksOfDirectoryMax || counts.of_cluster().manual >= kManualLocksMax)
+      return Error(ErrorCode::kNoSpace, "1,000 snapshots of a directory can be locked by hand, and 10,000 in all");
+    if (left_ms == 0 && counts.is_full(snapshot.root))
+      return Error(ErrorCode::kNoSpace, "10,000 snapshots of a directory can be locked, and 30,000 in all");
+  }
+  SnapshotLock& lock = tx.snapshots.edit(epoch % kSnapshotSlots).lock;
+  if (lock.manual_end_ms <= now_ms) lock.manual_at = tx.context().wall_ns;
+  lock.manual_end_ms = now_ms + lock_ms;
+  note_new_lock(tx);
+  return {};
+}
+
+Result<void> check_unlocked(const Transaction& tx, const SnapshotRecord& snapshot) {
+  if (snapshot.lock.left_ms(tx.context().log_time_ms) == 0) return {};
+  return Error(ErrorCode::kPermission,
+               "the snapshot is locked until " + lock_end_text(tx, snapshot) + ": see 'cairn snapshot unlock --help'");
+}
+
+Result<void> check_goals_kept(const Transaction& tx, const InodeRecord& file, Goal goal, Goal cold_goal) {
+  if (tx.counters().trees.last_lock_ms == 0 || file.attributes.type != FileType::kRegular) return {};
+  if (is_as_safe(tx, goal, cold_goal, file)) return {};
+  const Spans spans = snapshots_with(tx, file);
+  if (spans.empty()) return {};
+  const SnapshotRecord* found = nullptr;
+  tx.snapshots.each([&](uint64_t slot, const SnapshotRecord& snapshot) {
+    if (found != nullptr || snapshot.lock.left_ms(tx.context().log_time_ms) == 0 || !contains_epoch(spans, snapshot))
+      return;
+    const std::optional<InodeRecord> shown = tx.inode(inode_in_slot(tx, slot, file.attributes.inode));
+    // The goal may have been raised between the snapshot and a later lock.
+    const bool was_locked_later =
+        snapshot.lock.manual_end_ms > tx.context().log_time_ms && snapshot.lock.manual_at != snapshot.created;
+    if (was_locked_later || !shown || !is_as_safe(tx, goal, cold_goal, *shown)) found = &snapshot;
+  });
+  if (found == nullptr) return {};
+  return Error(ErrorCode::kPermission,
+               fmt::format("the snapshot {} contains the file, and is locked until {}: with this goal, it might "
+                           "survive fewer losses",
+                           found->name, lock_end_text(tx, *found)));
+}
+
+void note_rules_changed(const Transaction& tx, TreeRecord& tree) {
+  const bool locks = tree.schedule.lock_ms != 0 || (tree.keep && tree.keep->lock_ms != 0);
+  if (locks || tx.counters().trees.last_lock_ms != 0) tree.rules_changed = tx.context().wall_ns;
+}
+
+Reply apply_command(Transaction& tx, const UnlockSnapshots& unlock) {
+  for (const InodeId directory : unlock.directories) {
+    if (tx.trees.find(directory) == nullptr) continue;
+    TreeRecord tree = tree_of(tx, directory);
+    tree.schedule = {};
+    if (tree.keep) tree.keep = MirrorKeep();
+    tree.rules_changed = 0;
+    put_tree(tx, directory, std::move(tree));
+  }
+  for (const uint64_t epoch : unlock.epochs) {
+    const SnapshotRecord* found = tx.snapshots.find(epoch % kSnapshotSlots);
+    if (found == nullptr || found->epoch != epoch) continue;
+    SnapshotRecord& snapshot = tx.snapshots.edit(epoch % kSnapshotSlots);
+    SnapshotLock& lock = snapshot.lock;
+    if (lock.manual_at >= unlock.since) lock.manual_end_ms = lock.manual_at = 0;
+    if (snapshot.created >= unlock.since) lock.automatic_end_ms = lock.length_ms = lock.period_ms = 0;
+  }
+  return ReplyBody{EmptyReply{}};
+}
+
+}  // namespace cairn

@@ -1,0 +1,44 @@
+// SnapshotLocks is the leader's part of locked snapshots: it limits their length, lists and ends them, and reserves
+// the requests that could destroy their data for a master's certificate. The state machine has the rules
+// (master/namespace/snapshot_locks/).
+//
+// Loop thread only.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "common/rpc/rpc.h"
+#include "master/core/core.h"
+
+namespace cairn {
+
+class SnapshotLocks {
+ public:
+  // `longest`: snapshots.lock_max.
+  SnapshotLocks(MasterCore& core, Duration longest)
+      : core_(core), max_ms_(static_cast<uint64_t>(longest / std::chrono::milliseconds(1))) {}
+
+  uint64_t max_ms() const { return max_ms_; }
+  // For commands: 0 while a master may still ignore locks.
+  uint64_t usable_max_ms() const { return core_.machine().counters().needs_level_12 ? max_ms_ : 0; }
+  // Whether the operation asks for a lock. The masters must then use apply level 12 before limit() is called.
+  static bool asks_for_lock(const MetaOp& op);
+  // Shortens the locks of an operation that is about to be proposed. Fails if it needs a lock, but cannot have one.
+  Result<void> limit(MetaOp& op) const;
+
+  // kPermission if a lock holds, and the caller has an administrator's certificate. `doing` is the message's subject.
+  Result<void> check_may_endanger(const RpcConnection& caller, std::string_view doing) const;
+
+  Task<Result<LockedSnapshotsReply>> list(LockedSnapshotsRequest request);
+  Task<Result<UnlockSnapshotsReply>> unlock(UnlockSnapshotsRequest request);
+
+  // Whether a chunkserver knows no WriteFence.
+  bool has_old_server() const;
+
+ private:
+  MasterCore& core_;
+  const uint64_t max_ms_;
+};
+
+}  // namespace cairn
