@@ -15,6 +15,7 @@ ENVIRONMENT = {
     "CAIRN_TLS": "auto (default: encrypt connections if a certificate is found), on or off.",
     "CAIRN_MOUNT_DOMAIN": "Domain of mounts that lack the option domain, such as room-1/rack-2.",
     "CAIRN_MOUNT_HTTP": "Address (HOST:PORT) at which a mount also serves /metrics and /health.",
+    "CAIRN_TLS_ROLE": "With the value master, commands use master.crt. Some need it while snapshots are locked.",
     "CAIRN_RUN_DIR": "Directory for the run files and logs of mounts (default for root: /run/cairn/mounts).",
     "NO_COLOR": "If set, the output has no colors.",
 }

@@ -70,6 +70,7 @@ cairn_library(admin
     trees/owners.cc
     trees/purge.cc
     trees/quotas.cc
+    trees/snapshot_locks.cc
     trees/snapshot_restore.cc
     trees/snapshots.cc
     trees/trash.cc

@@ -33,6 +33,7 @@ cairn_executable(cairn
     cmd_send.cc
     cmd_server.cc
     cmd_snapshot.cc
+    cmd_snapshot_locks.cc
     cmd_status.cc
     cmd_top.cc
     cmd_trace.cc

@@ -80,6 +80,7 @@ std::string option_of_other_role(const JoinOptions& options, PeerRole role) {
   const bool chunkserver = role == PeerRole::kChunkserver;
   if (!chunkserver && !options.disks.empty()) return "--disk";
   if (!chunkserver && !options.index.empty()) return "--index";
+  if (!chunkserver && options.compress) return "--compress";
   if (role != PeerRole::kClient && !options.mountpoint.empty()) return "--mount";
   if (role != PeerRole::kMaster && options.existing) return "--existing";
   if (!chunkserver && role != PeerRole::kClient && !options.domain.empty()) return "--domain";
@@ -116,6 +117,8 @@ void add_join_command(CLI::App& app, Action& action) {
                       "Chunkserver: directory of a mounted disk, optionally DIRECTORY=LABEL; repeat it for each disk");
   command->add_option("--index", arguments->index,
                       "Chunkserver: directory of a mounted flash disk, for the indexes of its hard disks");
+  command->add_flag("--compress", arguments->compress,
+                    "Chunkserver: compress the data of all disks in the background, also existing data");
   command->add_option("--domain", arguments->domain,
                       "Chunkserver or client: the machine's failure domain, such as room-1/rack-2");
   command->add_option("--label", arguments->labels, "Chunkserver: a label that goals can prefer, such as flash");

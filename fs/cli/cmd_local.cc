@@ -24,6 +24,7 @@ struct LocalArguments {
   uint32_t chunkservers = 3;
   uint32_t masters = 1;
   bool tcp = false;
+  bool compress = false;
   std::string mountpoint;
   bool json = false;
 };
@@ -44,7 +45,8 @@ int up(const LocalArguments& arguments) {
     return complain("local up", Error(ErrorCode::kInvalid,
                                       "--tcp: this cluster uses Unix sockets, and its addresses cannot change; "
                                       "create another one with --directory"));
-  Result<void> started = cluster->up(arguments.masters, say);
+  Result<void> started = arguments.compress ? cluster->compress(say) : Result<void>();
+  if (started) started = cluster->up(arguments.masters, say);
   if (started) started = give_top_directory_to_user(*cluster);
   if (!started) return complain("local up", started.error());
   say(fmt::format("the local cluster is up; its master{} at {}", cluster->master_count() > 1 ? "s are" : " is",
@@ -133,6 +135,7 @@ void add_local_commands(CLI::App& app, Action& action) {
       ->capture_default_str();
   up_command->add_flag("--tcp", arguments->tcp,
                        "Create the cluster with TCP and TLS on loopback instead of Unix sockets");
+  up_command->add_flag("--compress", arguments->compress, "Compress data from now on, also existing data");
   up_command->add_option("--mount", arguments->mountpoint, "Mount the cluster on this directory");
   up_command->footer(
       "Examples:\n"

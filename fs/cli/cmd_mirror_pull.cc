@@ -89,6 +89,8 @@ void add_pull_options(CLI::App& command, MirrorArguments& arguments) {
   add_typed_option(command, "--keep", options.keep, parse_keep_rules, "RULES",
                    std::string("Received snapshots to keep, as in 'cairn snapshot schedule'; is stored (at first: ") +
                        mirror::kDefaultKeep + "; with --once: all)");
+  add_typed_option(command, "--lock", options.lock_ms, parse_typed_duration_ms, "DURATION",
+                   "Lock received snapshots while --keep keeps them, but at most so long; is stored; 0: no locks");
   add_typed_option(command, "--max-lag", options.max_lag_ms, parse_round_interval_ms, "DURATION",
                    "Both sites warn of a longer lag (default: 15min)");
   add_typed_option(command, "--rate", options.bytes_per_second, parse_mirror_rate, "SIZE",

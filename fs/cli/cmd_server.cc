@@ -107,6 +107,13 @@ void mark_outdated_disks(std::vector<ServerStatus>& servers) {
   }
 }
 
+// Ends with a separator, unless it is empty.
+std::string compression_words(const DiskReport& disk) {
+  if (!disk.compresses && disk.saved_bytes == 0) return "";
+  return fmt::format("compression{} saves {}{}; ", disk.compresses ? "" : " (now off)", human_bytes(disk.saved_bytes),
+                     disk.uncompressed_bytes == 0 ? "" : ", " + human_bytes(disk.uncompressed_bytes) + " wait");
+}
+
 void print_disks(ClusterId cluster, const std::vector<ServerStatus>& servers) {
   print_line("cluster {}\n", cluster);
   TextTable table({"ID", "CHUNKSERVER", "DIRECTORY", "STATE", "USED", "FREE", "CHUNKS", "KIND", "DISK"});
@@ -116,6 +123,8 @@ void print_disks(ClusterId cluster, const std::vector<ServerStatus>& servers) {
       const uint64_t used = disk.total_bytes - std::min(disk.total_bytes, disk.free_bytes);
       std::string what = disk.description + (disk.smart.empty() ? "" : ", SMART: " + disk.smart);
       if (!disk.reason.empty()) what += (what.empty() ? "" : "; ") + disk.reason;
+      what.insert(0, compression_words(disk));
+      if (what.ends_with("; ")) what.resize(what.size() - 2);
       table.add({to_string(server.server), server.address, disk.folder,
                  in_colour(disk.state, good                                     ? Colour::kGood
                                        : disk_state(disk) == DiskState::kFailed ? Colour::kBad

@@ -1,4 +1,5 @@
 // cairn snapshot create|list|delete|diff|checksum|restore|schedule|allow|deny (docs/snapshots.md).
+#include <algorithm>
 #include <chrono>
 #include <climits>
 #include <fmt/core.h>
@@ -12,6 +13,7 @@
 #include "fs/admin/mirror/mirror_commands.h"
 #include "fs/admin/trees/snapshot_restore.h"
 #include "fs/admin/trees/snapshots.h"
+#include "fs/cli/cmd_snapshot_locks.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
@@ -26,6 +28,8 @@ struct SnapshotArguments {
   std::string name, newer_name, to, masters;
   std::vector<std::string> names;
   ScheduleChanges schedule;
+  uint64_t lock_ms = 0;
+  bool locked = false;
   bool force = false;
   bool json = false;
 };
@@ -41,7 +45,7 @@ Result<std::string> parse_snapshot_name(const std::string& text) {
 Result<void> take_snapshot(const SnapshotArguments& arguments) {
   Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
   if (!directory) return directory.error();
-  Result<std::string> name = create_snapshot(*directory, arguments.name);
+  Result<std::string> name = create_snapshot(*directory, arguments.name, arguments.lock_ms);
   if (!name) return name.error();
   print_line("{}", path_of_snapshot(arguments.path, *name));
   return {};
@@ -56,8 +60,9 @@ std::string next_run_note(const Schedule& schedule) {
 
 void print_schedule(const std::string& directory, const Schedule& schedule, bool rests) {
   if (schedule.every_ms == 0) return print_line("{}: no schedule", directory);
-  print_line("{}: a snapshot every {}, keep {}{}", directory, duration_text(schedule.every_ms),
-             keep_rules_text(schedule.keep), rests ? std::string(resting_note(rests)) : next_run_note(schedule));
+  print_line("{}: a snapshot every {}, keep {}{}{}", directory, duration_text(schedule.every_ms),
+             keep_rules_text(schedule.keep), schedule.lock_ms == 0 ? "" : ", lock " + duration_text(schedule.lock_ms),
+             rests ? std::string(resting_note(rests)) : next_run_note(schedule));
 }
 
 void print_owner_right(const std::string& directory, bool allowed) {
@@ -73,9 +78,15 @@ Result<void> list_snapshots(const SnapshotArguments& arguments) {
     print_json(snapshots_json(arguments.path, *info));
     return {};
   }
-  TextTable table({"CREATED", "KEEPS", "NAME"});
-  for (const SnapshotInfo& snapshot : info->snapshots)
-    table.add({local_time_text(snapshot.created), human_bytes(snapshot.kept_bytes), snapshot.name});
+  const bool has_locks = std::ranges::any_of(info->snapshots, &SnapshotInfo::locked_ms);
+  std::vector<std::string> columns{"CREATED", "KEEPS", "NAME"};
+  if (has_locks) columns.insert(columns.end() - 1, "LOCKED UNTIL");
+  TextTable table(std::move(columns));
+  for (const SnapshotInfo& snapshot : info->snapshots) {
+    std::vector<Text> row{local_time_text(snapshot.created), human_bytes(snapshot.kept_bytes), snapshot.name};
+    if (has_locks) row.insert(row.end() - 1, lock_end_text(snapshot.locked_ms));
+    table.add(std::move(row));
+  }
   if (info->snapshots.empty()) print_line("{}: no snapshots", arguments.path);
   if (!info->snapshots.empty()) table.print();
   if (info->schedule.every_ms != 0) print_schedule(arguments.path, info->schedule, info->rests);
@@ -112,10 +123,14 @@ Result<void> delete_snapshots(const SnapshotArguments& arguments) {
       return Error(ErrorCode::kReadOnly, path + " is only a part of a snapshot, which cannot be deleted alone");
     places.push_back(std::move(*place));
   }
+  Result<void> result;
   for (const SnapshotPath& place : places) {
-    if (Result<void> done = delete_named_snapshots(place.directory, {place.name}); !done) return done;
+    const Result<void> done = delete_named_snapshots(place.directory, {place.name});
+    if (done) continue;
+    if (!result) complain_about("snapshot delete", arguments.path, result.error());
+    result = done;
   }
-  return {};
+  return result;
 }
 
 void print_differences(const std::vector<Difference>& differences, bool json) {
@@ -195,11 +210,29 @@ void add_schedule_options(CLI::App& command, SnapshotArguments& arguments) {
                                         "DURATION", "Time between snapshots, such as 15min, 1h or 1d");
   CLI::Option* keep = add_typed_option(command, "--keep", arguments.schedule.keep, parse_keep_rules, "RULES",
                                        "AGE:INTERVAL,...: keep one snapshot per interval up to this age; or 'all'");
-  command.add_flag("--off", arguments.schedule.off, "End the schedule; its snapshots stay")->excludes(every, keep);
+  CLI::Option* lock =
+      add_typed_option(command, "--lock", arguments.schedule.lock_ms, parse_typed_duration_ms, "DURATION",
+                       "Lock new snapshots while --keep keeps them, but at most so long; 0: no locks");
+  command.add_flag("--off", arguments.schedule.off, "End the schedule; its snapshots stay")
+      ->excludes(every, keep, lock);
   command.add_flag("--json", arguments.json, "Print JSON");
   command.footer(
       "Examples:\n"
       "  cairn snapshot schedule /mnt/cairn/home --every 1h --keep 24h:1h,30d:1d   # hourly for a day, daily for 30");
+}
+
+void add_list_command(CLI::App& snapshot, Action& action, const std::shared_ptr<SnapshotArguments>& arguments) {
+  CLI::App* list = snapshot.add_subcommand("list", "List the snapshots of a directory");
+  list->add_option("directory", arguments->path, "Directory on a Cairn mount; optional with --locked");
+  list->add_flag("--locked", arguments->locked, "List the locked snapshots of the whole cluster instead");
+  list->add_flag("--json", arguments->json, "Print JSON");
+  add_masters_option(*list, arguments->masters);
+  set_action(*list, action, [arguments] {
+    if (arguments->locked) return show_locked_snapshots(arguments->path, arguments->masters, arguments->json);
+    if (arguments->path.empty()) return complain("snapshot list: directory is required", kExitUsage);
+    const Result<void> done = list_snapshots(*arguments);
+    return done ? kExitOk : complain_about("snapshot list", arguments->path, done.error());
+  });
 }
 
 }  // namespace
@@ -221,9 +254,11 @@ void add_snapshot_commands(CLI::App& app, Action& action) {
 
   CLI::App* create = add("create", "Take a snapshot of a directory, and print its path", take_snapshot);
   add_typed_option(*create, "name", arguments->name, parse_snapshot_name, "TEXT", "Name (default: the time in UTC)");
+  add_typed_option(*create, "--lock", arguments->lock_ms, parse_typed_duration_ms, "DURATION",
+                   "Keep everybody from deleting it for so long");
   create->footer("Examples:\n  cairn snapshot create /mnt/cairn/db before-upgrade");
 
-  add("list", "List the snapshots of a directory", list_snapshots)->add_flag("--json", arguments->json, "Print JSON");
+  add_list_command(*snapshot, action, arguments);
 
   add("delete", "Delete snapshots", delete_snapshots, "directory", "Directory, or DIRECTORY/.snapshots/NAME")
       ->add_option("name", arguments->names, "Names of the directory's snapshots");
@@ -254,6 +289,7 @@ void add_snapshot_commands(CLI::App& app, Action& action) {
 
   add_schedule_options(*add("schedule", "Show or change the schedule of automatic snapshots", schedule_snapshots),
                        *arguments);
+  add_snapshot_lock_commands(*snapshot, action);
   add("allow", "Let owners snapshot and clone their directories, here and below", set_owner_right<true>);
   add("deny", "Let only administrators snapshot and clone directories, here and below", set_owner_right<false>);
 }

@@ -176,6 +176,8 @@ void print(const StatusReply& status, const SeenGroup& group) {
   print_chunks(status);
   print_repair(status.repair);
   print_cold(status.cold.value_or(ColdStatus()));
+  if (const uint64_t saved = raw_space_of(status).saved_bytes; saved > 0)
+    print_line("compression: saves about {} on the disks", human_bytes(saved));
   if (status.backup_age_ms == 1) print_line("metadata backup: up to date");
   if (status.backup_age_ms > 1) print_line("metadata backup: {} old", rough_duration_text(status.backup_age_ms));
   if (!status.mirrors.empty()) {

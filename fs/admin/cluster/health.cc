@@ -75,6 +75,7 @@ RawSpace raw_space_of(const StatusReply& status) {
   RawSpace space;
   for (const ServerStatus& server : status.servers) {
     if (!server.alive) continue;
+    space.saved_bytes += server.space.saved_bytes;
     space.total_bytes += server.space.total_bytes;
     space.free_bytes += std::min(server.space.free_bytes, server.space.total_bytes);
   }

@@ -23,6 +23,7 @@ std::string_view state_name(const ServerStatus& server);
 struct RawSpace {
   uint64_t total_bytes = 0;
   uint64_t free_bytes = 0;
+  uint64_t saved_bytes = 0;  // by compression
 };
 RawSpace raw_space_of(const StatusReply& status);
 // None if nothing is being copied.

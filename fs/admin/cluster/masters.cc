@@ -126,13 +126,31 @@ TlsSettings client_tls_settings() {
   return settings;
 }
 
-Result<std::shared_ptr<Credentials>> use_client_tls(RealWorld& world, const std::vector<Address>& masters) {
+static Result<PeerRole> role_of_command(std::vector<std::string> folders, bool prefers_master) {
+  const char* const variable = std::getenv("CAIRN_TLS_ROLE");
+  const std::string named = variable == nullptr ? "" : variable;
+  if (!named.empty() && named != "master")
+    return Error(ErrorCode::kInvalid, "CAIRN_TLS_ROLE is '" + named + "': use master, or unset it");
+  if (named.empty() && !prefers_master) return PeerRole::kAdmin;
+  folders.emplace_back(kSystemTlsFolder);
+  if (std::ranges::any_of(folders, [](const auto& one) { return find_tls_files(one, PeerRole::kMaster).has_value(); }))
+    return PeerRole::kMaster;
+  if (named.empty()) return PeerRole::kAdmin;
+  return Error(ErrorCode::kNotFound, "CAIRN_TLS_ROLE=master, but there is no master.crt in $CAIRN_TLS_DIR or " +
+                                         folders.back() + ": run the command as root on a master's machine");
+}
+
+Result<std::shared_ptr<Credentials>> use_client_tls(RealWorld& world, const std::vector<Address>& masters,
+                                                    bool prefers_master) {
   std::shared_ptr<Credentials> used;
   if (&world.transport() != &world.plain_transport()) return used;
   TlsSettings settings = client_tls_settings();
   if (settings.mode != "auto" && settings.mode != "on" && settings.mode != "off")
     return Error(ErrorCode::kInvalid, "CAIRN_TLS is '" + settings.mode + "': use auto, on or off");
-  Result<std::shared_ptr<Credentials>> loaded = use_tls(world, settings, PeerRole::kAdmin, client_tls_folders(masters));
+  const std::vector<std::string> folders = client_tls_folders(masters);
+  const Result<PeerRole> role = role_of_command(folders, prefers_master);
+  if (!role) return role.error();
+  Result<std::shared_ptr<Credentials>> loaded = use_tls(world, settings, *role, folders);
   if (!loaded.failed_with(ErrorCode::kAccess)) return loaded;
   return Error(ErrorCode::kAccess, loaded.error().context +
                                        ": run this command as root, or put a certificate for this user ('cairn cluster "

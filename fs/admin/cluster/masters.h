@@ -51,7 +51,9 @@ NamedMasters masters_named(const std::string& given);
 TlsSettings client_tls_settings();
 // Configures the world's network for these masters: TLS with the certificate found by cluster_files.h, unless
 // $CAIRN_TLS ("auto", "on", "off") turns it off. Returns the credentials; null: no TLS. Further calls for the same
-// world do nothing and return null.
-Result<std::shared_ptr<Credentials>> use_client_tls(RealWorld& world, const std::vector<Address>& masters);
+// world do nothing and return null. It uses a master's certificate with CAIRN_TLS_ROLE=master, and with
+// `prefers_master` if this machine has one.
+Result<std::shared_ptr<Credentials>> use_client_tls(RealWorld& world, const std::vector<Address>& masters,
+                                                    bool prefers_master = false);
 
 }  // namespace cairn

@@ -23,9 +23,10 @@ std::string domain_or_host(const ServerStatus& server) {
 }
 
 boost::json::object space_json(const StatusReply& status) {
-  const auto [total, free] = raw_space_of(status);
+  const auto [total, free, saved] = raw_space_of(status);
   return {{"total_bytes", total},
           {"free_bytes", free},
+          {"saved_bytes", saved},
           {"full_in_ms", status.full_in_ms != 0 ? boost::json::value(status.full_in_ms) : nullptr}};
 }
 
@@ -60,6 +61,7 @@ boost::json::array chunkservers_json(const StatusReply& status) {
                        {"silent_ms", server.silent_ms},
                        {"total_bytes", server.space.total_bytes},
                        {"free_bytes", server.space.free_bytes},
+                       {"saved_bytes", server.space.saved_bytes},
                        {"chunks", server.space.chunks},
                        {"stores", server.space.stores},
                        {"stores_failed", server.space.stores_failed},
@@ -229,7 +231,10 @@ boost::json::array disks_json(ClusterId cluster, const std::vector<ServerStatus>
                        {"chunks", disk.chunks},
                        {"device", disk.description},
                        {"smart", disk.smart},
-                       {"kind", disk.kind}});
+                       {"kind", disk.kind},
+                       {"compresses", disk.compresses},
+                       {"saved_bytes", disk.saved_bytes},
+                       {"uncompressed_bytes", disk.uncompressed_bytes}});
     }
   }
   return disks;

@@ -19,6 +19,7 @@ boost::json::array mirrors_json(const std::vector<MirrorStatus>& mirrors) {
                             {"lag_ms", mirror.lag_ms},
                             {"max_lag_ms", mirror.report.max_lag_ms},
                             {"keep", mirror.keep ? keep_rules_json(mirror.keep->rules) : boost::json::value()},
+                            {"lock_ms", mirror.keep ? mirror.keep->lock_ms : 0},
                             {"pace_ms", mirror.report.pace_ms},
                             {"host", or_null(mirror.report.host)},
                             {"in_round", mirror.in_round},

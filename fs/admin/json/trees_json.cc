@@ -52,17 +52,21 @@ boost::json::value keep_rules_json(const std::vector<KeepRule>& rules) {
 
 boost::json::value schedule_json(const Schedule& schedule) {
   if (schedule.every_ms == 0) return nullptr;
-  return boost::json::object{{"every_ms", schedule.every_ms}, {"keep", keep_rules_json(schedule.keep)}};
+  return boost::json::object{
+      {"every_ms", schedule.every_ms}, {"keep", keep_rules_json(schedule.keep)}, {"lock_ms", schedule.lock_ms}};
+}
+
+boost::json::object snapshot_json(const SnapshotInfo& snapshot) {
+  return {{"name", snapshot.name},
+          {"created", utc_text(snapshot.created)},
+          {"kept_bytes", snapshot.kept_bytes},
+          {"scheduled", snapshot.scheduled},
+          {"locked_ms", snapshot.locked_ms}};
 }
 
 boost::json::object snapshots_json(const std::string& directory, const TreeInfoReply& info) {
   boost::json::array snapshots;
-  for (const SnapshotInfo& snapshot : info.snapshots) {
-    snapshots.push_back(boost::json::object{{"name", snapshot.name},
-                                            {"created", utc_text(snapshot.created)},
-                                            {"kept_bytes", snapshot.kept_bytes},
-                                            {"scheduled", snapshot.scheduled}});
-  }
+  std::ranges::transform(info.snapshots, std::back_inserter(snapshots), snapshot_json);
   return {{"path", directory},     {"snapshots", std::move(snapshots)},      {"schedule", schedule_json(info.schedule)},
           {"resting", info.rests}, {"owners_allowed", info.owner_snapshots}, {"unfilled_directories", info.unfilled}};
 }

@@ -14,6 +14,7 @@ boost::json::object account_json(const AccountInfo& info);
 boost::json::object accounts_json(const std::vector<AccountInfo>& accounts);
 boost::json::value keep_rules_json(const std::vector<KeepRule>& rules);
 boost::json::value schedule_json(const Schedule& schedule);
+boost::json::object snapshot_json(const SnapshotInfo& snapshot);
 boost::json::object snapshots_json(const std::string& directory, const TreeInfoReply& info);
 boost::json::object trash_json(const TrashSelection& selection);
 

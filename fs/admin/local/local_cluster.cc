@@ -30,6 +30,7 @@
 #include "fs/admin/local/start_daemon.h"
 #include "fs/admin/run_on_loop.h"
 #include "fs/admin/setup/cluster_files.h"
+#include "fs/admin/setup/config_file.h"
 
 extern char** environ;
 
@@ -252,7 +253,8 @@ Result<void> LocalCluster::write_master_config(size_t i) const {
   const std::string name = master_name(i);
   std::string text = fmt::format(
       "# A master of the local cluster. All keys: cairn-master --example-config\n"
-      "[master]\nfolder = {}\nlisten = {}\n\n[cluster]\nexpected_servers = {}\n\n[log]\nfile = {}\n",
+      "[master]\nfolder = {}\nlisten = {}\n\n[cluster]\nexpected_servers = {}\n\n"
+      "[snapshots]\nlock_max = \"90d\"\n\n[log]\nfile = {}\n",
       toml_text(folder() + "/" + name), toml_text(masters_[i]), servers_.size(), toml_text(log_file(name)));
   return write_text(config_file(name), text);
 }
@@ -276,6 +278,20 @@ Result<void> LocalCluster::write_configs() const {
     if (written && failed) written = Error(from_errno(failed.value()), "creating the directories of the chunkservers");
   }
   return written;
+}
+
+Result<void> LocalCluster::compress(const ReportStep& report) {
+  if (Result<void> own = claim(); !own) return own;
+  for (size_t i = 0; i < servers_.size(); ++i) {
+    const std::string name = server_name(i);
+    Result<ConfigFile> config = ConfigFile::load(config_file(name), "");
+    if (config) config->extend_list("store.compress", {"all"});
+    const Result<bool> changed = config ? config->save() : config.error();
+    if (!changed) return changed.error();
+    if (*changed && read_pid(pid_file(name)))
+      report(name + " begins to compress after 'cairn local down' and 'cairn local up'");
+  }
+  return {};
 }
 
 std::vector<LocalCluster::Program> LocalCluster::programs() const {

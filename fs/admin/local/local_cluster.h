@@ -50,6 +50,8 @@ class LocalCluster {
   bool has_mount(const KernelMount& mount) const;
   std::vector<Program> programs() const;
 
+  // Turns compression on in the configuration of each chunkserver.
+  Result<void> compress(const ReportStep& report);
   // Starts the programs that do not run, and waits until the cluster and all its chunkservers answer. Then adds masters
   // to the group that are not yet in it. If the cluster has fewer than `masters`, creates more. Errors name the program
   // that did not start, with the last lines of its output.

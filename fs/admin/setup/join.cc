@@ -373,6 +373,11 @@ Result<std::string> Join::as_chunkserver() {
   if (done) done = check_changes(*config, unit.name(), options_.force, unit.has_process());
   if (install_ || config->list("chunkserver.masters").empty())
     config->extend_list("chunkserver.masters", addresses_in(to_text(masters_)));
+  if (done && options_.compress && std::ranges::count(config->list("store.compress"), "all") == 0) {
+    config->extend_list("store.compress", {"all"});
+    if (unit.has_process())
+      report_.warning("compression begins with the next start: cairn ok-to-stop && systemctl restart " + unit.name());
+  }
   // A used directory that is missing must stay so: its disk is not mounted.
   for (const std::string& folder : wanted->directories) {
     if (done && std::ranges::find(used, folder) == used.end()) done = make_directory(folder);

@@ -19,6 +19,7 @@ struct JoinOptions {
   std::vector<std::string> labels;  // of a chunkserver
   std::string index;                // of a chunkserver: a mounted disk for store.index
   std::string mountpoint;           // of a client; empty: mounts nothing
+  bool compress = false;            // of a chunkserver: all its directories
   bool force = false;               // change an existing configuration, and replace the certificate
   bool existing = false;            // a master never creates a cluster
 };

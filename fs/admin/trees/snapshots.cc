@@ -7,6 +7,7 @@
 
 #include "common/base/quantity.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "fs/admin/trees/snapshot_locks.h"
 
 namespace cairn {
 
@@ -20,13 +21,13 @@ Error no_such_snapshot(const std::string& name) {
 }
 
 // Returns the name, which is made from the time.
-Result<std::string> create_unnamed_snapshot(const MountedDirectory& directory) {
+Result<std::string> create_unnamed_snapshot(const MountedDirectory& directory, uint64_t lock_ms) {
   const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
   std::string stem = utc_text(now.count());
   std::ranges::replace(stem, ':', '-');  // rsync and Windows clients cannot use colons
   for (int number = 1;; ++number) {
     const std::string name = number == 1 ? stem : fmt::format("{}-{}", stem, number);
-    Result<void> done = directory.apply(SnapshotOp{.name = name});
+    Result<void> done = directory.apply(SnapshotOp{.name = name, .lock_ms = lock_ms});
     if (done) return name;
     const bool taken = done.code() == ErrorCode::kExists &&
                        ::faccessat(directory.descriptor(), path_of_snapshot(".", name).c_str(), F_OK, 0) == 0;
@@ -53,9 +54,10 @@ std::string path_of_snapshot(const std::string& directory, const std::string& na
   return without_trailing_slashes(directory) / kSnapshotsName / name;
 }
 
-Result<std::string> create_snapshot(const MountedDirectory& directory, const std::string& name) {
-  if (name.empty()) return create_unnamed_snapshot(directory);
-  if (Result<void> done = directory.apply(SnapshotOp{.name = name}); !done) return done.error();
+Result<std::string> create_snapshot(const MountedDirectory& directory, const std::string& name, uint64_t lock_ms) {
+  if (Result<void> able = check_can_lock(directory, lock_ms); !able) return able.error();
+  if (name.empty()) return create_unnamed_snapshot(directory, lock_ms);
+  if (Result<void> done = directory.apply(SnapshotOp{.name = name, .lock_ms = lock_ms}); !done) return done.error();
   return name;
 }
 
@@ -90,8 +92,11 @@ Result<Schedule> change_schedule(const MountedDirectory& directory, const Schedu
   schedule.every_ms = changes.every_ms.value_or(schedule.every_ms);
   schedule.keep = changes.keep.value_or(schedule.keep);
   schedule.by_admin = true;  // the masters clear it for other users
-  if (changes.keep && schedule.every_ms == 0) return Error(ErrorCode::kInvalid, "it has no schedule yet: add --every");
-  if (changes.off || changes.every_ms || changes.keep) {
+  schedule.lock_ms = changes.lock_ms.value_or(schedule.lock_ms);
+  if (Result<void> able = check_can_lock(directory, changes.lock_ms.value_or(0)); !able) return able.error();
+  if ((changes.keep || changes.lock_ms) && schedule.every_ms == 0)
+    return Error(ErrorCode::kInvalid, "it has no schedule yet: add --every");
+  if (changes.off || changes.every_ms || changes.keep || changes.lock_ms) {
     if (Result<void> done = directory.apply(SetTreeOp{.schedule = schedule}); !done) return done.error();
   }
   return schedule;

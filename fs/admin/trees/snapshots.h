@@ -15,8 +15,8 @@ namespace cairn {
 // DIRECTORY/.snapshots/NAME.
 std::string path_of_snapshot(const std::string& directory, const std::string& name);
 
-// Returns the name. An empty one is made from the time.
-Result<std::string> create_snapshot(const MountedDirectory& directory, const std::string& name);
+// Returns the name. An empty one is made from the time. `lock_ms`: 0 for no lock.
+Result<std::string> create_snapshot(const MountedDirectory& directory, const std::string& name, uint64_t lock_ms = 0);
 Result<void> delete_snapshot(const MountedDirectory& directory, const std::string& name);
 // `path` is that of `directory`. If `newer` is empty, compares with the directory as it is now.
 Result<std::vector<Difference>> diff_snapshots(const MountedDirectory& directory, const std::string& path,
@@ -26,6 +26,7 @@ Result<std::vector<Difference>> diff_snapshots(const MountedDirectory& directory
 struct ScheduleChanges {
   std::optional<uint64_t> every_ms;
   std::optional<std::vector<KeepRule>> keep;
+  std::optional<uint64_t> lock_ms;
   bool off = false;
 };
 // Returns the schedule. Only reads it if there are no changes.

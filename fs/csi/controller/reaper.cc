@@ -70,8 +70,15 @@ bool Reaper::reap_snapshots(bool thorough) {
   if (!names) return note_outcome(kSnapshotIndexName, names.error());
   bool done = true;
   for (const std::string& name : *names) {
-    if (name.starts_with(kDeletedPrefix) || (thorough && is_plain(name)))
-      done = note_outcome(name, snapshots_.reap(name)) && done;
+    if (!thorough && (!name.starts_with(kDeletedPrefix) || locked_.contains(name))) continue;
+    if (!name.starts_with(kDeletedPrefix) && !is_plain(name)) continue;
+    const Result<void> reaped = snapshots_.reap(name);
+    if (!reaped.failed_with(ErrorCode::kPermission) || !reaped.error().context.contains("is locked")) {
+      locked_.erase(name);
+      done = note_outcome(name, reaped) && done;
+    } else if (locked_.insert(name).second) {
+      log_info("csi.not_freed_yet", "name={} error={}", cairn::quoted(name), cairn::quoted(reaped.error().message()));
+    }
   }
   return done;
 }

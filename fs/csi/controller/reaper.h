@@ -6,6 +6,7 @@
 
 #include <condition_variable>
 #include <mutex>
+#include <set>
 #include <string>
 
 #include "fs/csi/controller/snapshots.h"
@@ -35,6 +36,7 @@ class Reaper {
   Snapshots& snapshots_;
   std::mutex mutex_;
   std::condition_variable woken_;
+  std::set<std::string> locked_;  // marked snapshots that only thorough passes try; the thread's own
   bool has_news_ = false;  // guarded by mutex_
 };
 

@@ -97,7 +97,7 @@ Result<std::vector<std::string>> Snapshots::names() const {
 }
 
 // The snapshot is of the volume's own directory, where no pod can hide or delete it.
-Result<VolumeSnapshot> Snapshots::create(const std::string& name, const std::string& volume) {
+Result<VolumeSnapshot> Snapshots::create(const std::string& name, const std::string& volume, uint64_t lock_ms) {
   if (is_static(volume)) return Error(ErrorCode::kInvalid, "for a static volume, use 'cairn snapshot create'");
   const std::string id = plain_name(name);
   const Result<OperationLocks::Lock> lock = locks_.take({id, volume});
@@ -114,7 +114,7 @@ Result<VolumeSnapshot> Snapshots::create(const std::string& name, const std::str
   ::unlink(entry.c_str());  // of an attempt that has failed
   Result<void> done = write_entry(id, volume);
   const Result<MountedDirectory> directory = done ? layout_.open_volume(volume) : done.error();
-  const Result<std::string> taken = directory ? create_snapshot(*directory, id) : directory.error();
+  const Result<std::string> taken = directory ? create_snapshot(*directory, id, lock_ms) : directory.error();
   if (!taken && taken.code() != ErrorCode::kExists) return taken.error();
   return find(id);
 }

@@ -29,8 +29,8 @@ class Snapshots {
  public:
   Snapshots(const Layout& layout, OperationLocks& locks) : layout_(layout), locks_(locks) {}
 
-  // kExists if the name belongs to a snapshot of another volume.
-  Result<VolumeSnapshot> create(const std::string& name, const std::string& volume);
+  // kExists if the name belongs to a snapshot of another volume. `lock_ms`: 0 for no lock.
+  Result<VolumeSnapshot> create(const std::string& name, const std::string& volume, uint64_t lock_ms = 0);
   // Only marks the snapshot, because clones may still need it. Succeeds for an unknown one.
   Result<void> remove(const std::string& id);
 
@@ -41,7 +41,7 @@ class Snapshots {
   Result<std::vector<std::string>> names() const;
 
   // For the Reaper: deletes the snapshot of a marked entry, or the entry of a snapshot that was never taken. kBusy
-  // while a clone needs the snapshot.
+  // while a clone needs the snapshot, and kPermission while it is locked.
   Result<void> reap(const std::string& name);
 
  private:

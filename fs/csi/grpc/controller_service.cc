@@ -2,6 +2,7 @@
 
 #include <string_view>
 
+#include "common/base/quantity.h"
 #include "fs/csi/grpc/capabilities.h"
 #include "fs/csi/grpc/status.h"
 
@@ -136,12 +137,17 @@ grpc::Status ControllerService::ControllerExpandVolume(grpc::ServerContext*, con
 grpc::Status ControllerService::CreateSnapshot(grpc::ServerContext*, const csi::v1::CreateSnapshotRequest* request,
                                                csi::v1::SnapshotEntry* response) {
   Result<void> valid = require_fields({{"name", request->name()}, {"source volume id", request->source_volume_id()}});
+  Result<uint64_t> lock_ms = uint64_t{0};
   for (const auto& [key, value] : request->parameters()) {
-    if (!is_added_by_kubernetes(key))
+    if (key == "lock") {
+      lock_ms = parse_typed_duration_ms(value);
+    } else if (!is_added_by_kubernetes(key)) {
       valid = Error(ErrorCode::kInvalid, "remove the snapshot class's parameter '" + key + "'");
+    }
   }
+  if (!lock_ms) valid = lock_ms.error().in("the snapshot class's parameter 'lock'");
   const Result<VolumeSnapshot> snapshot =
-      valid ? snapshots_.create(request->name(), request->source_volume_id()) : valid.error();
+      valid ? snapshots_.create(request->name(), request->source_volume_id(), *lock_ms) : valid.error();
   if (snapshot) describe_snapshot(*snapshot, *response);
   return finish_call("CreateSnapshot", request->name(), snapshot ? Result<void>() : snapshot.error());
 }

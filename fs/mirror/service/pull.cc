@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/error_words.h"
+#include "common/namespace/keep_rules.h"
 #include "common/namespace/mirror_fields.h"
 #include "common/runtime/backoff.h"
 #include "fs/mirror/receive/receiver.h"
@@ -47,6 +48,13 @@ Task<Result<SiteInfo>> take_for_pull(Site& site, const PullOptions* options, boo
   const Result<Standings> sites = co_await watch_other_site(site, &*info, options);
   const std::string warning = sites ? both_writable_warning(*sites) : "";
   co_return warning.empty() ? taken.error() : Error(ErrorCode::kNotEmpty, "it is not a mirror: " + warning);
+}
+
+// Without rules, the lock would be stored with `all`, which the service cannot use.
+Result<void> check_lock_option(const PullOptions& options, const SiteInfo& info) {
+  if (options.once && !options.keep && !info.keep)
+    return Error(ErrorCode::kInvalid, fmt::format("--once --lock needs --keep, such as --keep {}", kDefaultKeep));
+  return check_lock_length(options.lock_ms.value_or(0), info.lock_max_ms);
 }
 
 // The masters warn of a comparison that never reaches the end, so one that is switched off must lose its place.
@@ -156,6 +164,11 @@ Task<Puller::Outcome> Puller::attempt() {
 }
 
 Task<Puller::Outcome> Puller::follow(Site& site) {
+  if (!taken_at_ && options_.lock_ms.value_or(0) > 0) {
+    const Result<SiteInfo> before = co_await site.info();
+    if (!before) co_return again_later(before.error());
+    if (const Result<void> able = check_lock_option(options_, *before); !able) co_return give_up(able.error());
+  }
   const Result<SiteInfo> info = co_await take_for_pull(site, &options_, !taken_at_);
   if (!info) {
     const bool is_refused = info.failed_with(ErrorCode::kInvalid) || info.failed_with(ErrorCode::kNotEmpty) ||
@@ -197,6 +210,10 @@ Task<Result<void>> Puller::settle_keep(Site& site, const SiteInfo* info) {
     if (changes && (!keep_ || info->keep) && options_.keep_changes)
       options_.keep_changes(describe_keep_change(*info, op.keep));
   }
+  const uint64_t stored_lock_ms = info->keep.value_or(MirrorKeep()).lock_ms;
+  const uint64_t lock_ms = keep_ ? stored_lock_ms : options_.lock_ms.value_or(stored_lock_ms);
+  op.stores_keep = op.stores_keep || lock_ms != stored_lock_ms;
+  if (op.stores_keep) op.lock_ms = lock_ms;
   Result<void> done = co_await site.apply(op);
   if (done) keep_ = std::move(op.keep);
   co_return done;

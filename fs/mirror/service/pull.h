@@ -42,6 +42,7 @@ struct PullOptions {
   uint64_t verified_bytes_per_second = kDefaultVerifiedRate;
   uint64_t resync_bytes_per_second = 0;       // that each site reads; 0: no limit
   std::optional<std::vector<KeepRule>> keep;  // no value: the stored rules, or else the default; with `once`, all stay
+  std::optional<uint64_t> lock_ms;            // no value: the stored one, or else no locks
   bool with_settings = false;                 // see settings.h
   bool once = false;                          // end at a state from after the start, or when each source has failed
   Taking taking = Taking::kCreate;
