@@ -75,7 +75,19 @@
         disks: "{{ cairn_disks | default([]) | map('regex_replace', '^', '--disk=') | list }}"
         labels: "{{ cairn_labels | default([]) | map('regex_replace', '^', '--label=') | list }}"
         domain: "{{ ['--domain=' ~ cairn_domain] if cairn_domain is defined else [] }}"
-        joins: ["{{ ['--address', server_address] + disks + labels + domain }}"]
+        compress: "{{ ['--compress'] if cairn_compress | default(false) | bool else [] }}"
+        joins: ["{{ ['--address', server_address] + disks + labels + domain + compress }}"]
+
+- name: Turn compression on in running chunkservers
+  hosts: cairn_chunkservers
+  become: true
+  any_errors_fatal: true
+  gather_facts: false
+  serial: 1
+  vars_files: [settings.yml]
+  tasks:
+    - ansible.builtin.include_tasks: tasks/compress.yml
+      when: cairn_compress | default(false) | bool
 
 - name: Replace outdated mounts, and join the clients
   hosts: cairn_masters:cairn_chunkservers:cairn_clients

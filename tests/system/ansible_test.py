@@ -130,6 +130,10 @@ def a_cluster_is_created_and_grows():
         control.play("--limit node4")
         assert "rack-2" in json.dumps(control.status()["servers"])
         hosts["node4"].run("grep text /mnt/cairn/file")
+        with open(control.inventory, "a") as f:
+            f.write("[all:vars]\ncairn_compress=true\n")
+        assert control.play().count("TASK [Restart the chunkserver]") == 4
+        assert [disk["compresses"] for disk in json.loads(control.run("cairn server disks --json").stdout)] == [True] * 4
         control.check_second_run()
 
         assert "correct cairn_authority" in control.play("--limit node4 -e cairn_authority=~/typo", check=False)
