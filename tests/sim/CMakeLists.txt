@@ -47,6 +47,7 @@ cairn_test(sim_test
     coded_files_test.cc
     coded_repair_test.cc
     coded_space_test.cc
+    compressed_cluster_test.cc
     crowded_directory_test.cc
     damaged_tables_test.cc
     data_sync_test.cc
@@ -66,6 +67,7 @@ cairn_test(sim_test
     kernel_signals_test.cc
     kernel_test.cc
     kernel_waits_test.cc
+    locked_snapshots_test.cc
     locks_test.cc
     longest_lists_test.cc
     lost_segments_test.cc

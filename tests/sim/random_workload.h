@@ -18,6 +18,8 @@
 
 namespace cairn {
 
+struct StoreOptions;
+
 inline constexpr int64_t kDriftPpmMax = 500;  // a poor quartz oscillator has 100
 // Without faults, older changes of names are on the masters' disks.
 inline constexpr Duration kToldWithin = std::chrono::milliseconds(1500);
@@ -71,6 +73,8 @@ std::string fault_names(uint32_t faults);
 size_t masters_of(uint64_t seed);
 // Whether its chunkservers treat their disks as hard disks.
 bool has_hard_disks(uint64_t seed);
+// Gives half of the seeds small segments, which are compressed as soon as they are closed.
+void maybe_compress(uint64_t seed, StoreOptions& store);
 
 struct WorkloadOptions {
   size_t masters = 0;        // 0: masters_of(seed)

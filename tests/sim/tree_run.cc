@@ -33,6 +33,7 @@ class TreeRun {
       : options_(options), random_(make_seeded_random(seed)), cluster_(seed, cluster_options(seed, options)) {
     result_.masters = cluster_.masters();
     uses_clones_ = seed % 2 == 1;
+    uses_locks_ = seed % 3 == 0;
     if (codes_chunks(seed)) cold_.emplace(cluster_);
   }
 
@@ -85,11 +86,15 @@ class TreeRun {
     std::string path;  // from the root
     Period call;
     std::optional<TreeState> first_read = {};
+    TimePoint locked_until{};  // at least; time without a leader extends a lock
+    bool had_lock = false;
   };
 
   static SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
     SimClusterOptions cluster;
     cluster.server.store.hard_disk = has_hard_disks(seed);
+    maybe_compress(seed, cluster.server.store);
+    cluster.master.snapshot_lock_max = kRunMax;
     cluster.masters = options.masters != 0 ? options.masters : masters_of(seed);
     cluster.chunkservers = 4;
     cluster.mounts = 1 + kWritingMounts;
@@ -172,9 +177,12 @@ class TreeRun {
       const std::string name = fmt::format("s{}", i);
       const bool clones = random_->chance(1, 4);
       Copy copy{.path = clones ? name : "t/.snapshots/" + name, .call = {.begin = ++order_}};
+      const uint64_t lock_ms = uses_locks_ && !clones && random_->chance(1, 2) ? 1 + random_->below(20'000) : 0;
+      copy.had_lock = lock_ms > 0;
+      copy.locked_until = simulator().now() + milliseconds(lock_ms);
       Result<MutationReply> made =
           co_await (clones ? change_trees(observer(), kRootInode, CloneTreeOp{.name = name, .source = top_})
-                           : change_trees(observer(), top_, SnapshotOp{.name = name}));
+                           : change_trees(observer(), top_, SnapshotOp{.name = name, .lock_ms = lock_ms}));
       copy.call.end = ++order_;
       tell(fmt::format("{} from #{}: {}", copy.path, copy.call.begin, made ? "made" : made.error().message()));
       if (!made && !made.failed_with(ErrorCode::kAgain)) fail(copy.path + ": " + made.error().message());
@@ -193,10 +201,12 @@ class TreeRun {
     const auto copy = copies_.begin() + static_cast<ptrdiff_t>(random_->below(copies_.size()));
     const std::string path = copy->path;
     if (!path.contains('/')) co_return Result<void>();
-    copies_.erase(copy);
     const SnapshotOp op{.name = path.substr(path.rfind('/') + 1), .remove = true};
     Result<MutationReply> deleted = co_await change_trees(observer(), top_, op);
+    if (copy->had_lock && deleted.failed_with(ErrorCode::kPermission)) co_return Result<void>();
     if (!deleted) co_return deleted.error().in("deleting " + path);
+    if (simulator().now() + milliseconds(1) < copy->locked_until) fail(path + " was deleted during its lock");
+    copies_.erase(copy);
     Result<InodeId> found = co_await find_path(observer(), kRootInode, path);
     co_return found ? Error(ErrorCode::kExists, path + " is deleted, but can be found") : Result<void>();
   }
@@ -361,7 +371,7 @@ class TreeRun {
   InodeId top_;
   std::deque<Program> programs_;
   std::vector<Copy> copies_;
-  bool ending_ = false, copier_done_ = false, uses_clones_ = false;
+  bool ending_ = false, copier_done_ = false, uses_clones_ = false, uses_locks_ = false;
   VolumeModel volumes_{
       random_->next_u64(),
       kObserver,

@@ -30,6 +30,15 @@ size_t masters_of(uint64_t seed) {
   return kMasters[make_seeded_random(seed ^ 0x3a57e25)->below(kMasters.size())];
 }
 
+void maybe_compress(uint64_t seed, StoreOptions& store) {
+  const bool is_of_regression_tests = seed >= 10'000 && seed < 80'000'000;  // these seeds must keep their stories
+  if (is_of_regression_tests || make_seeded_random(seed ^ 0x2106)->chance(1, 2)) return;
+  store.compress = true;
+  store.compress_delay = Duration::zero();
+  store.segment_size_bytes = 256 * kKiB;
+  store.inline_limit_bytes = 2 * kBlockSizeBytes;
+}
+
 bool has_hard_disks(uint64_t seed) {
   return make_seeded_random(seed ^ 0xd15c)->chance(1, 2);
 }

@@ -136,6 +136,8 @@ cairn_system_test(ansible_test ansible_test.py LABELS long READS deploy docs)
 cairn_system_test(recipes_test recipes_test.py LABELS ci READS docs)
 cairn_system_test(manual_long_test manual_test.py LABELS long ARGS --long READS deploy docs)
 cairn_system_test(full_disk_test full_disk_test.py LABELS ci)
+cairn_system_test(compression_test compression_test.py LABELS ci)
+cairn_system_test(locked_snapshots_test locked_snapshots_test.py LABELS ci)
 cairn_system_test(btrfs_test btrfs_test.py LABELS ci)
 cairn_system_test(full_disk_long_test full_disk_test.py LABELS long
   ARGS removed_small_files_give_their_room_back_on_larger_disks)

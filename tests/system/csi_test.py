@@ -346,6 +346,21 @@ def snapshots_return_with_a_volume_that_was_moved_aside(cluster):
         controller.create("restored", snapshot="moved")
 
 
+def a_locked_snapshot_stays_after_its_deletion(cluster):
+    with plugins(cluster, 0) as (controller,):
+        volume = controller.create("v").volume_id
+        with answers("INVALID_ARGUMENT", "lock"):
+            controller.CreateSnapshot(name="s", source_volume_id=volume, parameters={"lock": "soon"})
+        controller.CreateSnapshot(name="s", source_volume_id=volume, parameters={"lock": "1d"})
+        controller.DeleteSnapshot(snapshot_id="s")
+        assert not controller.ListSnapshots().entries
+        wait_for_leftovers(controller, ["_snapshots/_deleted-s"])
+        cairn("snapshot", "unlock", f"{controller.mount}/csi/{volume}/.snapshots/s")
+        controller.kill()
+        controller.start()
+        wait_for_leftovers(controller)
+
+
 def a_clone_is_as_safe_as_an_empty_volume_of_its_class(cluster):
     with plugins(cluster, 0) as (controller,):
         scratch, lowered = (controller.create(name, goal=goal).volume_id for name, goal in (("scratch", "1"), ("lowered", "3")))
@@ -568,4 +583,4 @@ if __name__ == "__main__":
           only_the_first_volume_freezes_the_mounts, a_class_limits_the_rates_of_its_volumes, a_clone_is_as_safe_as_an_empty_volume_of_its_class,
           one_node_writes_at_a_time, a_group_changes_the_files_only_once, killed_calls_leave_nothing, snapshots_return_with_a_volume_that_was_moved_aside,
           a_broken_mount_starts_no_pod, the_certificates_of_a_cluster_are_not_replaced_by_foreign_ones, only_a_mount_starts_without_its_zone,
-          the_quick_start_needs_no_grpc])
+          a_locked_snapshot_stays_after_its_deletion, the_quick_start_needs_no_grpc])

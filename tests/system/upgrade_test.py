@@ -288,6 +288,26 @@ def old_cold_data_survives(cluster, old, old_mount):
     assert_consistent(cluster)
 
 
+def old_data_is_compressed_and_then_refused(cluster, old, old_mount):
+    """The earlier release would take compressed segments for lost, and delete their records."""
+    text = b"".join(b"line %d\n" % number for number in range(1_000_000)) * 12
+    write(f"{old_mount}/tree/text", text)
+    expected = describe(f"{old_mount}/tree")
+    cluster.umount(old_mount)
+    run([local_cluster.CAIRN, "local", "down", "--dir", cluster.dir])
+    config = f"{cluster.dir}/config/chunkserver-1.toml"
+    old_config = write(f"{config}.old", read(config))
+    cluster.use(NEW)
+    cairn("local", "up", "--dir", cluster.dir, "--compress")
+    wait_for("the compressor", lambda: cluster.told()["space"]["saved_bytes"] > len(text) / 2)
+    cluster.kill("chunkserver-1")
+    done = run([f"{old}/cairn-chunkserver", "--config", old_config], check=False)
+    assert done.returncode == 1 and "format 3" in done.stdout + cluster.log_text(), done.stdout
+    cluster.up()
+    assert_tree(cluster.mount() + "/tree", expected)
+    assert_consistent(cluster)
+
+
 def long_timeouts_of_names_are_honored(mount, other):
     """Up to 0.4.0, the kernel may keep a name for 10 s. The next process does not know which names these are."""
     for directory in ("single", "whole", "point"):
@@ -353,6 +373,9 @@ def main():
         if release.has_trees:
             with old_cluster(old) as (cluster, old_mount):
                 (old_cold_data_survives if release.has_cold_data else old_trees_survive)(cluster, old, old_mount)
+        if release.has_cold_data:
+            with old_cluster(old) as (cluster, old_mount):
+                old_data_is_compressed_and_then_refused(cluster, old, old_mount)
         print(f"ok      from {name}", flush=True)
 
 

@@ -31,6 +31,7 @@ SimClusterOptions cluster_for_faults(uint64_t seed, const WorkloadOptions& optio
   cluster.master.state.open_kv = cluster.server.store.open_kv = open_damageable_store;
   cluster.client.names_local = options.names;
   cluster.server.store.hard_disk = has_hard_disks(seed);
+  maybe_compress(seed, cluster.server.store);
   cluster.server.store.watched = has_passing_trouble(seed, options.faults);
   if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
   if (seed % 2 == 0) cluster.master.chunks.audit_period_ms = 5000;
