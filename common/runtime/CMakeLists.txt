@@ -26,6 +26,7 @@ cairn_library(runtime
     resource_limits.cc
     socket_address.cc
     start_thread.cc
+    storage_below.cc
     sync.cc
     task_group.cc
     tcp_transport.cc

@@ -5,6 +5,8 @@
 #include <gtest/gtest.h>
 #include <stdlib.h>
 
+#include "common/runtime/storage_below.h"
+
 namespace cairn {
 namespace {
 
@@ -26,6 +28,11 @@ class DisksBelowTest : public testing::Test {
     std::filesystem::create_directories(top / path);
     std::ofstream(top / path / "partition") << "1\n";
   }
+  void add_mapped(const std::string& name, const std::string& uuid, const std::vector<std::string>& on) {
+    add_device(name, on);
+    std::filesystem::create_directory(top / name / "dm");
+    std::ofstream(top / name / "dm/uuid") << uuid << "\n";
+  }
   std::filesystem::path top;
 };
 
@@ -37,10 +44,30 @@ TEST_F(DisksBelowTest, PartitionsVolumesAndArraysLeadToTheirWholeDisks) {
   add_device("dm-0", {"sda/sda2"});
   add_device("dm-1", {"dm-0"});
   add_device("md0", {"sda/sda1", "sdb/sdb1"});
-  EXPECT_THAT(physical_disks(top / "sda/sda1"), testing::ElementsAre("sda"));
-  EXPECT_THAT(physical_disks(top / "dm-1"), testing::ElementsAre("sda"));
-  EXPECT_THAT(physical_disks(top / "md0/md0p1"), testing::ElementsAre("sda", "sdb"));
-  EXPECT_THAT(physical_disks(top / "loop0"), testing::ElementsAre("loop0"));
+  EXPECT_THAT(physical_disks(top / "sda/sda1").names, testing::ElementsAre("sda"));
+  EXPECT_THAT(physical_disks(top / "dm-1").names, testing::ElementsAre("sda"));
+  EXPECT_THAT(physical_disks(top / "md0/md0p1").names, testing::ElementsAre("sda", "sdb"));
+  EXPECT_THAT(physical_disks(top / "loop0").names, testing::ElementsAre("loop0"));
+}
+
+TEST_F(DisksBelowTest, AVolumeIsEncryptedIfEachPathDownPassesDmCrypt) {
+  for (const char* disk : {"sda", "sdb", "sdc"})
+    add_device(disk);
+  for (const char* partition : {"sda/sda1", "sda/sda2"})
+    add_partition(partition);
+  add_mapped("luks", "CRYPT-LUKS2-0123-disk1", {"sda/sda1"});
+  add_mapped("random-key", "CRYPT-PLAIN-swap", {"sdb"});
+  add_mapped("integrity", "CRYPT-INTEGRITY-disk3", {"sdc"});
+  add_mapped("volume-on-both", "LVM-a", {"luks", "random-key"});
+  add_mapped("volume-on-one", "LVM-b", {"luks", "sda/sda2"});
+  add_device("raid", {"sdb", "sdc"});
+  add_device("half-raid", {"luks", "sdc"});
+  add_mapped("luks-on-raid", "CRYPT-LUKS1-4567-big", {"raid"});
+  add_device("unknown", {"luks", "gone"});
+  for (const char* device : {"luks", "random-key", "volume-on-both", "luks-on-raid"})
+    EXPECT_TRUE(physical_disks(top / device).encrypted) << device;
+  for (const char* device : {"sda/sda1", "integrity", "volume-on-one", "raid", "half-raid", "unknown"})
+    EXPECT_FALSE(physical_disks(top / device).encrypted) << device;
 }
 
 TEST_F(DisksBelowTest, OnlyRealDisksThatRotateAreHardDisks) {
@@ -66,8 +93,8 @@ TEST_F(DisksBelowTest, TheNamespacesOfAnNvmeDeviceAreOneDisk) {
   for (const char* disk : {"nvme1n1", "nvme1n12", "nvme11n1"})
     add_device(disk);
   add_partition("nvme1n12/nvme1n12p1");
-  EXPECT_EQ(physical_disks(top / "nvme1n12/nvme1n12p1"), physical_disks(top / "nvme1n1"));
-  EXPECT_NE(physical_disks(top / "nvme11n1"), physical_disks(top / "nvme1n1"));
+  EXPECT_EQ(physical_disks(top / "nvme1n12/nvme1n12p1").names, physical_disks(top / "nvme1n1").names);
+  EXPECT_NE(physical_disks(top / "nvme11n1").names, physical_disks(top / "nvme1n1").names);
 }
 
 TEST_F(DisksBelowTest, OneUnreadableDeviceMakesAllUnknown) {
@@ -75,7 +102,7 @@ TEST_F(DisksBelowTest, OneUnreadableDeviceMakesAllUnknown) {
   add_device("md0", {"sda", "gone"});
   add_device("dm-0", {"dm-0"});
   for (const char* device : {"md0", "dm-0", "none"})
-    EXPECT_THAT(physical_disks(top / device), testing::IsEmpty()) << device;
+    EXPECT_THAT(physical_disks(top / device).names, testing::IsEmpty()) << device;
 }
 
 TEST_F(DisksBelowTest, DirectoriesOfOneFilesystemHaveItsName) {
