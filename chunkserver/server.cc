@@ -88,11 +88,15 @@ std::optional<std::string> wanted_indexes(const ChunkServerSettings& settings) {
   return std::nullopt;
 }
 
+// Empty if the index is in the data directory, or if IDENTITY cannot be read.
+std::string present_index(Disk& disk, const std::string& folder) {
+  const Result<std::optional<StoreIdentity>> identity = read_identity(disk, folder);
+  return identity && *identity ? (*identity)->index : "";
+}
+
 // A directory is also lost with the disks of its index. The index may or may not move, so both places count.
 void add_disks_of_index(Disk& disk, const ChunkServerSettings& settings, const StoreOptions& store, DisksBelow& below) {
-  const Result<std::optional<StoreIdentity>> identity = read_identity(disk, store.folder);
-  const std::string present = identity && *identity ? (*identity)->index : "";
-  for (const std::string& place : {present, store.indexes.value_or("")}) {
+  for (const std::string& place : {present_index(disk, store.folder), store.indexes.value_or("")}) {
     if (place.empty() || below.devices.empty() || !disk.exists(place).value_or(false)) continue;
     const std::vector<std::string> devices = settings.disks_below(place).devices;
     below.devices.insert(below.devices.end(), devices.begin(), devices.end());
@@ -322,8 +326,10 @@ Result<void> ChunkServer::listen() {
   p.rpc.emplace(world_, std::move(rpc));
   p.service->add_to(*p.rpc);
   p.coding.emplace(world_, *p.store, *p.access, *p.peers, *p.copier, p.self).add_to(*p.rpc);
-  p.examiner.emplace(
-                world_, [&p] { return working_folders(*p.store); }, [&p] { return logs_on_flash(*p.store); })
+  p.examiner
+      .emplace(
+          world_, [&p] { return working_folders(*p.store); }, [&p] { return logs_on_flash(*p.store); },
+          [&disk = world_.disk()](const std::string& folder) { return present_index(disk, folder); })
       .add_handler_to(*p.rpc);
   Result<Address> listening = p.rpc->listen(*parse_address(settings_.listen));
   if (!listening) return listening.error();

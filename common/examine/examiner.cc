@@ -11,6 +11,7 @@
 #include "common/base/error_words.h"
 #include "common/runtime/data_place.h"
 #include "common/runtime/resource_limits.h"
+#include "common/runtime/storage_below.h"
 
 namespace cairn {
 
@@ -23,6 +24,12 @@ std::string device_of(dev_t device) {
   const std::filesystem::path path = std::filesystem::canonical("/sys/dev/block/" + number, failed);
   if (failed) return "device " + number;
   return (std::filesystem::exists(path / "partition", failed) ? path.parent_path() : path).filename();
+}
+
+Encryption encryption_of(const std::string& folder) {
+  const PhysicalDisks disks = storage_below(folder).disks;
+  if (disks.names.empty()) return Encryption::kUndetermined;
+  return disks.encrypted ? Encryption::kEncrypted : Encryption::kPlain;
 }
 
 Result<Duration> time_of_sync(Disk& disk, const Clock& clock, const std::string& path) {
@@ -59,7 +66,7 @@ Duration time_of_read(Disk& disk, const Clock& clock, const std::string& folder)
 }
 
 ExaminedDisk examine_disk(Disk& disk, const Clock& clock, const std::string& folder) {
-  ExaminedDisk out{.folder = folder, .filesystem = filesystem_of(folder)};
+  ExaminedDisk out{.folder = folder, .filesystem = filesystem_of(folder), .encryption = encryption_of(folder)};
   struct stat own{};
   struct stat root{};
   if (::stat(folder.c_str(), &own) == 0 && ::stat("/", &root) == 0) {
@@ -84,14 +91,16 @@ Task<Result<ExamineReply>> Examiner::examine(ExamineRequest request, RpcRequest 
   if (!pool_) pool_ = world_.make_pool("examine", 1);
   if (pool_->pending() > 0) co_return Error(ErrorCode::kBusy, "the previous examination of its disks has not ended");
   const auto on_flash = on_flash_ ? on_flash_() : std::map<std::string, std::string>();
-  Result<ExamineReply> whole =
-      co_await pool_->run([reply, folders = folders_(), on_flash, world = &world_]() mutable -> Result<ExamineReply> {
+  Result<ExamineReply> whole = co_await pool_->run(
+      [reply, folders = folders_(), on_flash, index_of = index_of_, world = &world_]() mutable -> Result<ExamineReply> {
         reply.files_max = usable_files();
         reply.memory_bytes = usable_memory_bytes();
         for (const std::string& folder : folders) {
           ExaminedDisk& disk = reply.disks.emplace_back(examine_disk(world->disk(), world->clock(), folder));
           if (on_flash.contains(folder))
             disk.flash_read_us = to_microseconds(time_of_read(world->disk(), world->clock(), on_flash.at(folder)));
+          if (index_of) disk.index = index_of(folder);
+          if (!disk.index.empty()) disk.index_encryption = encryption_of(disk.index);
         }
         return reply;
       });

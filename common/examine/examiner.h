@@ -20,8 +20,10 @@ class Examiner {
   using Folders = std::function<std::vector<std::string>()>;
   // Returns those that count as flash, each with a directory of large files in which reads can be timed.
   using OnFlash = std::function<std::map<std::string, std::string>()>;
-  Examiner(World& world, Folders folders, OnFlash on_flash = nullptr)
-      : world_(world), folders_(std::move(folders)), on_flash_(std::move(on_flash)) {}
+  // Returns the directory of a data directory's index; empty: it is not elsewhere. Runs on a pool.
+  using IndexOf = std::function<std::string(const std::string& folder)>;
+  Examiner(World& world, Folders folders, OnFlash on_flash = nullptr, IndexOf index_of = nullptr)
+      : world_(world), folders_(std::move(folders)), on_flash_(std::move(on_flash)), index_of_(std::move(index_of)) {}
   void add_handler_to(RpcServer& server) { add_handler(server, this, &Examiner::examine); }
 
  private:
@@ -30,6 +32,7 @@ class Examiner {
   World& world_;
   const Folders folders_;
   const OnFlash on_flash_;
+  const IndexOf index_of_;
   std::unique_ptr<BlockingPool> pool_;  // created by the first request
 };
 

@@ -50,6 +50,7 @@ void print_diagnosis(const Diagnosis& diagnosis) {
     if (!heading.empty()) print_line("{:<13} {}", heading, checked ? in_colour("ok", Colour::kGood) : "not checked");
   }
   if (!diagnosis.survives.empty()) print_line("\nsurvives: {}", diagnosis.survives);
+  if (diagnosis.encrypted != "unknown") print_line("encrypted disks: {}", diagnosis.encrypted);
   const auto problems = static_cast<size_t>(std::ranges::count_if(diagnosis.findings, &DoctorFinding::problem));
   print_line("\n{}, {}", counted(problems, "problem", "problems"),
              counted(diagnosis.findings.size() - problems, "note", "notes"));

@@ -72,6 +72,7 @@ class ClusterChecks {
     check_versions();
     if (any_examined_) check_clocks();
     if (any_examined_) check_disks();
+    if (any_examined_) check_encryption();
     if (seen_.status.leader) check_layout(*seen_.status.leader);
   }
 
@@ -284,6 +285,36 @@ class ClusterChecks {
     add("untested_filesystem", false, untested,
         "Cairn is not tested there, and deleting files may free no space: prefer ext4 or XFS");
     add("server_open_files", false, few_files, "each mount needs up to 9 connections: raise LimitNOFILE");
+  }
+
+  // One unencrypted disk is enough to reveal all names: each chunkserver may hold a backup of the metadata.
+  void check_encryption() {
+    Cases plain;
+    Cases unknown;
+    bool any_encrypted = false;
+    const auto note = [&](const std::string& where, Encryption encryption) {
+      if (encryption == Encryption::kEncrypted) {
+        any_encrypted = true;
+      } else if (encryption == Encryption::kPlain) {
+        plain.push_back(where + " is not encrypted, but other disks are");
+      } else {
+        unknown.push_back("the encryption of " + where + " is unknown");
+      }
+    };
+    for (const ProbedServer& server : seen_.servers) {
+      if (!server.examined || server.examined->disks.empty()) note(server.name(), Encryption::kUndetermined);
+      if (!server.examined) continue;
+      for (const ExaminedDisk& disk : server.examined->disks) {
+        note(disk.folder + " of " + server.name(), disk.encryption);
+        if (!disk.index.empty()) note("the index " + disk.index + " of " + server.name(), disk.index_encryption);
+      }
+    }
+    if (unknown.empty()) diagnosis_.encrypted = any_encrypted ? "yes" : "no";
+    if (!any_encrypted) return;
+    if (!plain.empty()) diagnosis_.encrypted = "partly";
+    add("partly_encrypted", true, plain,
+        "encrypt all of them (encrypted-disks.md in the manual): any disk may hold the names of all files");
+    add("encryption_unknown", false, unknown, "check it on that machine with 'lsblk', which shows the type 'crypt'");
   }
 
   // The failure domain of a server, or else its machine. Masters have the domain of a chunkserver beside them.

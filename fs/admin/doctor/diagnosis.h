@@ -27,6 +27,7 @@ struct Diagnosis {
   std::vector<std::string> checked;  // areas
   bool has_leader = true;
   std::string survives;  // the line of `cairn status`; empty: the cluster was not examined
+  std::string encrypted = "unknown";  // the servers' directories: "yes", "no" or "partly"
 
   bool has_problem() const { return std::ranges::any_of(findings, &DoctorFinding::problem); }
 };

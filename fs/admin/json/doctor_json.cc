@@ -18,7 +18,8 @@ boost::json::object diagnosis_json(const Diagnosis& diagnosis) {
   }
   return {{"checked", boost::json::value_from(diagnosis.checked)},
           {"findings", std::move(findings)},
-          {"survives", diagnosis.survives}};
+          {"survives", diagnosis.survives},
+          {"encrypted", diagnosis.encrypted}};
 }
 
 boost::json::object speed_json(const std::vector<SpeedResult>& results) {

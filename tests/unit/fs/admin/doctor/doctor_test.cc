@@ -109,6 +109,31 @@ TEST_F(Doctor, AnUntestedFilesystemIsNamed) {
   EXPECT_TRUE(diagnosis_.findings[0].text.contains("is on zfs")) << diagnosis_.findings[0].text;
 }
 
+TEST_F(Doctor, OnlyAMixOfEncryptedAndPlainDisksIsAProblem) {
+  for (const Encryption all : {Encryption::kPlain, Encryption::kEncrypted}) {
+    for (size_t i = 0; i < seen_.servers.size(); ++i)
+      examined(i).disks[0].encryption = all;
+    EXPECT_EQ(findings(), Checks{});
+    EXPECT_EQ(diagnosis_.encrypted, all == Encryption::kPlain ? "no" : "yes");
+  }
+  examined(0).disks[0].encryption = examined(1).disks[0].index_encryption = Encryption::kPlain;
+  examined(1).disks[0].index = "/ssd/1";
+  ASSERT_EQ(findings(), Checks{"partly_encrypted!"});
+  EXPECT_EQ(diagnosis_.encrypted, "partly");
+  EXPECT_TRUE(diagnosis_.findings[0].text.starts_with("/d of master a:0 is not")) << diagnosis_.findings[0].text;
+  EXPECT_TRUE(diagnosis_.findings[0].text.contains("the index /ssd/1 of chunkserver a:1 is not"));
+}
+
+TEST_F(Doctor, AClusterDoesNotCountAsEncryptedWhileADiskIsUnknown) {
+  for (size_t i = 1; i < seen_.servers.size(); ++i)
+    examined(i).disks[0].encryption = Encryption::kEncrypted;
+  EXPECT_EQ(findings(), Checks{"encryption_unknown"});
+  EXPECT_EQ(diagnosis_.encrypted, "unknown");
+  seen_.servers[0].examined.reset();
+  EXPECT_EQ(findings(), Checks{"encryption_unknown"});
+  EXPECT_EQ(diagnosis_.encrypted, "unknown");
+}
+
 TEST_F(Doctor, ASilentMountIsNamed) {
   seen_.status.leader->sessions = {{.host = "h", .mountpoint = "/m", .program = "cairn 1", .idle_ms = 8000}};
   ASSERT_EQ(findings(), Checks{"silent_mount!"});
