@@ -9,6 +9,7 @@
 #include <system_error>
 #include <unistd.h>
 
+#include "common/runtime/data_place.h"
 #include "fs/fuse/kernel_mount.h"
 
 namespace cairn {
@@ -49,6 +50,8 @@ bool leads_into_mount(const std::string& parent, const std::string& mountpoint) 
 Result<std::string> CacheFolder::open() {
   is_on_mount_ = is_on_mount_ || leads_into_mount(parent_, mountpoint_);
   if (is_on_mount_) return cache_inside_mount(parent_);
+  if (const std::optional<std::string> place = unmounted_above(parent_, fstab_))
+    return Error(ErrorCode::kNotFound, fstab_ + " has a disk for " + *place + ", but it is not mounted: mount it");
   std::error_code failure;
   std::filesystem::create_directories(parent_, failure);
   if (failure) return Error(from_errno(failure.value()), "creating " + parent_ + ": " + failure.message());

@@ -17,16 +17,18 @@ namespace cairn {
 class CacheFolder {
  public:
   // `mountpoint` must be canonical.
-  CacheFolder(std::string parent, std::string mountpoint)
-      : parent_(std::move(parent)), mountpoint_(std::move(mountpoint)) {}
+  CacheFolder(std::string parent, std::string mountpoint, std::string fstab = "/etc/fstab")
+      : parent_(std::move(parent)), mountpoint_(std::move(mountpoint)), fstab_(std::move(fstab)) {}
 
   // Creates the directory if necessary. Returns a path that leads to it while this object exists, whatever is renamed.
   // kInvalid if it is on the mount itself, also through a symbolic link or a bind mount.
+  // kNotFound while its disk in fstab is not mounted: the data would go to another disk, perhaps an unencrypted one.
   Result<std::string> open();
 
  private:
   const std::string parent_;
   const std::string mountpoint_;
+  const std::string fstab_;
   bool is_on_mount_ = false;  // it is not checked again, because that would keep the mount busy
   std::map<std::pair<uint64_t, uint64_t>, OwnedFile> opened_;  // by device and inode
 };

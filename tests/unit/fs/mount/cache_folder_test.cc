@@ -2,6 +2,7 @@
 
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <gtest/gtest.h>
 
 namespace cairn {
@@ -42,6 +43,16 @@ TEST_F(CacheFolderPlace, FollowsALinkToAnotherPlace) {
   add_link("link", "mnt/../mnt-disk");
   EXPECT_TRUE(open_cache("link/cache"));
   EXPECT_FALSE(std::filesystem::is_empty(top_ / "mnt-disk/cache"));
+}
+
+TEST_F(CacheFolderPlace, WritesNothingWhileItsDiskIsNotMounted) {
+  std::filesystem::create_directory(top_ / "disk");
+  std::ofstream(top_ / "fstab") << "/dev/mapper/cache " << (top_ / "disk").string() << " ext4 nofail 0 2\n";
+  CacheFolder folder(top_ / "disk/cache", top_ / "mnt", top_ / "fstab");
+  EXPECT_TRUE(folder.open().failed_with(ErrorCode::kNotFound));
+  EXPECT_TRUE(std::filesystem::is_empty(top_ / "disk"));
+  std::filesystem::remove(top_ / "fstab");
+  EXPECT_TRUE(folder.open());
 }
 
 TEST_F(CacheFolderPlace, FailsAtACycleOfLinks) {
