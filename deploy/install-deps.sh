@@ -89,7 +89,7 @@ test_packages=(
 )
 long_packages=(
   libspdlog-dev liburing-dev qemu-system-x86 qemu-system-arm busybox-static cpio kmod samba samba-vfs-modules smbclient
-  ansible-core openssh-client
+  ansible-core openssh-client swtpm e2fsprogs
 )
 bench_packages=(libbenchmark-dev moosefs-master moosefs-chunkserver moosefs-client moosefs-cli)
 

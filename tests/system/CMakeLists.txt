@@ -91,6 +91,8 @@ cairn_system_test(endurance_test endurance_test.py LABELS long READS deploy/exam
 cairn_system_test(apps_test apps_test.py LABELS ci)
 # Several mounts on Debian 12's own kernel, in a virtual machine.
 cairn_system_test(old_kernel_test old_kernel_test.py LABELS long)
+# The recipe for LUKS, and a boot with disks that are unlocked late, in a virtual machine.
+cairn_system_test(encrypted_disks_test encrypted_disks_test.py LABELS long READS deploy docs/encrypted-disks.md)
 # What older kernels lack is hidden from the programs.
 add_library(older_kernel MODULE older_kernel.cc)
 set_target_properties(older_kernel PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
