@@ -75,7 +75,10 @@ bool has_missed_locks(const std::vector<LockSeries>& all, uint64_t now_ms) {
   }
   return std::ranges::any_of(all, [&](const LockSeries& series) {
     if (series.of_mirror && series.length_ms < all.back().length_ms) return false;
-    return now_ms > newest_ms.at(series.length_ms) + 2 * gap_allowed_ms(series) + kLockLateMs;
+    // The warning must come before the last lock ends.
+    const uint64_t gap_ms = gap_allowed_ms(series);
+    const uint64_t spare_ms = std::min(gap_ms, (series.length_ms - std::min(series.length_ms, gap_ms)) / 2);
+    return now_ms > newest_ms.at(series.length_ms) + gap_ms + spare_ms + kLockLateMs;
   });
 }
 
