@@ -255,7 +255,7 @@ void add_snapshot_commands(CLI::App& app, Action& action) {
   CLI::App* create = add("create", "Take a snapshot of a directory, and print its path", take_snapshot);
   add_typed_option(*create, "name", arguments->name, parse_snapshot_name, "TEXT", "Name (default: the time in UTC)");
   add_typed_option(*create, "--lock", arguments->lock_ms, parse_typed_duration_ms, "DURATION",
-                   "Keep everybody from deleting it for so long");
+                   "Forbid its deletion for so long");
   create->footer("Examples:\n  cairn snapshot create /mnt/cairn/db before-upgrade");
 
   add_list_command(*snapshot, action, arguments);

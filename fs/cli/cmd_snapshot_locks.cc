@@ -124,7 +124,7 @@ void add_snapshot_lock_commands(CLI::App& snapshot, Action& action) {
     });
     return command;
   };
-  CLI::App* lock = add("lock", "Keep everybody from deleting a snapshot for some time", run_snapshot_lock);
+  CLI::App* lock = add("lock", "Forbid the deletion of a snapshot for some time", run_snapshot_lock);
   lock->add_option("snapshot", arguments->path, "DIRECTORY/.snapshots/NAME")->required();
   add_typed_option(*lock, "time", arguments->lock_ms, parse_lock_ms, "DURATION", "From now; a longer lock stays")
       ->required();
