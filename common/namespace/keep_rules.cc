@@ -4,7 +4,6 @@
 #include <functional>
 #include <span>
 
-#include "common/base/quantity.h"
 
 namespace cairn {
 namespace {
@@ -68,6 +67,13 @@ std::vector<size_t> expired_snapshots(const std::vector<int64_t>& created, const
   return expired;
 }
 
+std::string lock_time_words(uint64_t ms) {
+  for (const auto& [unit_ms, name] : {std::pair{86'400'000U, " days"}, {3'600'000U, " hours"}, {60'000U, " minutes"}}) {
+    if (ms / unit_ms >= 2) return std::to_string(ms / unit_ms) + name;
+  }
+  return std::to_string((ms + 999) / 1000) + " s";
+}
+
 Result<void> check_lock_length(uint64_t lock_ms, std::optional<uint64_t> max_ms) {
   if (lock_ms <= max_ms.value_or(0)) return {};
   if (!max_ms) return Error(ErrorCode::kNotSupported, "locks need 0.6.0 on the masters and on this mount");
@@ -76,7 +82,7 @@ Result<void> check_lock_length(uint64_t lock_ms, std::optional<uint64_t> max_ms)
                  "locking is off: set snapshots.lock_max on all masters, such as to \"90d\", and restart them in turn");
   }
   return Error(ErrorCode::kInvalid,
-               "the masters allow locks of at most " + duration_text(*max_ms) + " (snapshots.lock_max)");
+               "the masters allow locks of at most " + lock_time_words(*max_ms) + " (snapshots.lock_max)");
 }
 
 }  // namespace cairn

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "common/base/result.h"
@@ -20,5 +21,7 @@ std::vector<size_t> expired_snapshots(const std::vector<int64_t>& created, const
 
 // For commands: fails, with advice, unless the cluster would set a lock of this length. `max_ms`: as in TreeInfoReply.
 Result<void> check_lock_length(uint64_t lock_ms, std::optional<uint64_t> max_ms);
+// Rounded down to one unit, like "13 days".
+std::string lock_time_words(uint64_t ms);
 
 }  // namespace cairn

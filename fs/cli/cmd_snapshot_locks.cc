@@ -5,7 +5,6 @@
 #include <memory>
 #include <utility>
 
-#include "common/namespace/snapshot_inodes.h"
 #include "fs/admin/files/mounted_file.h"
 #include "fs/admin/json/trees_json.h"
 #include "fs/admin/run_on_loop.h"
@@ -25,7 +24,8 @@ struct SnapshotLockArguments {
 };
 
 int64_t lock_clock_ns() {
-  return std::chrono::nanoseconds(std::chrono::system_clock::now().time_since_epoch()).count();
+  const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
+  return now.count();
 }
 
 Result<uint64_t> parse_lock_ms(const std::string& text) {
@@ -63,7 +63,7 @@ Result<void> run_snapshot_unlock(const SnapshotLockArguments& arguments) {
   if (!arguments.since) {
     std::error_code ignored;
     if (!directory.has_parent_path()) directory = std::filesystem::absolute(directory, ignored);
-    if (directory.parent_path().filename() != kSnapshotsName)
+    if (directory.parent_path().filename() != ".snapshots")
       return Error(ErrorCode::kInvalid, "give the path DIRECTORY/.snapshots/NAME, or --since TIME");
     wish.name = directory.filename();
     directory = directory.parent_path().has_parent_path() ? directory.parent_path().parent_path() : ".";
@@ -98,7 +98,7 @@ int show_locked_snapshots(const std::string& path, const std::string& masters, b
   TextTable table({"CREATED", "LOCKED UNTIL", "KEEPS", "PATH IN THE CLUSTER"});
   boost::json::array snapshots;
   for (const LockedSnapshot& one : *all) {
-    const std::filesystem::path whole = std::filesystem::path(one.path) / kSnapshotsName / one.snapshot.name;
+    const std::filesystem::path whole = std::filesystem::path(one.path) / ".snapshots" / one.snapshot.name;
     table.add({local_time_text(one.snapshot.created), lock_end_text(one.snapshot.locked_ms),
                human_bytes(one.snapshot.kept_bytes), whole.string()});
     snapshots.emplace_back(snapshot_json(one.snapshot)).as_object()["path"] = one.path;

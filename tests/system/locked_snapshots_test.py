@@ -40,8 +40,8 @@ def the_manual_brings_a_tree_back_after_an_attack(cluster):
     home = guests.mount("laptop") + "/home"
     cairn("cluster", "issue", f"{cluster.dir}/tls", "--role", "admin", "--name", "laptop", "--out", guests.certificate("laptop"), "--force")
     stolen = {"env": {**os.environ, "CAIRN_TLS_DIR": guests.certificate("laptop"), "CAIRN_RUN_DIR": cluster.folder}}
-    refused("is locked until", "snapshot", "delete", home, "good", **stolen)
-    refused("is locked until", "goal", "set", f"{home}/large", "1", **stolen)
+    refused("is locked for another", "snapshot", "delete", home, "good", **stolen)
+    refused("is locked for another", "goal", "set", f"{home}/large", "1", **stolen)
     refused("master", "snapshot", "unlock", "/home/.snapshots/good", *masters, **stolen)
     refused("needs a master's certificate", "cluster", "revoke", "local", *masters, **stolen)
     attempt("purge", "--yes", home, **stolen)
@@ -71,7 +71,7 @@ def the_owner_of_a_local_cluster_can_end_a_lock(cluster):
     cairn("snapshot", "lock", f"{mnt}/db/.snapshots/trial", "1h")
     assert locks(cluster)["/db/.snapshots/trial"] > DAY_MS
     assert "LOCKED UNTIL" in cairn("snapshot", "list", f"{mnt}/db")
-    refused("is locked until", "snapshot", "delete", f"{mnt}/db", "trial")
+    refused("is locked for another", "snapshot", "delete", f"{mnt}/db", "trial")
     cairn("snapshot", "unlock", f"{mnt}/db/.snapshots/trial")
     cairn("snapshot", "delete", f"{mnt}/db", "trial")
 
@@ -101,7 +101,7 @@ def a_mirror_locks_what_it_receives(cluster):
         shutil.rmtree(f"{mnt}/db", ignore_errors=True)
         pull_once(f"{other}/db", f"{mnt}/db", "--keep", "1s")
         cairn("mirror", "promote", "--force", f"{other}/db")
-        refused("is locked until", "snapshot", "delete", f"{other}/db", first)
+        refused("is locked for another", "snapshot", "delete", f"{other}/db", first)
         assert f"/db/.snapshots/{first}" in locks(site)
 
 

@@ -4,7 +4,6 @@
 #include <iterator>
 #include <utility>
 
-#include "common/base/capability.h"
 #include "common/base/log.h"
 #include "common/base/units.h"
 #include "common/proto/methods.h"
@@ -402,7 +401,8 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::o
   for (const ReplicaAddress& replica : grant_.replicas) {
     if (lacks_room_ && servers_.slow(replica.address) && failed.size() > 1) std::erase(failed, replica.server);
   }
-  const bool news = !reason.contains(kFencedReason) && servers_.is_news(failed.empty() ? ServerId() : failed.front());
+  const bool is_fenced = failed.empty() && error && error->code == ErrorCode::kUnauthorized;
+  const bool news = !is_fenced && servers_.is_news(failed.empty() ? ServerId() : failed.front());
   log_at(news ? LogLevel::kWarning : LogLevel::kDebug, "client.replica_failed",
          "chunk={} version={} failed={} reason={}", chain.chunk, chain.version,
          failed.empty() ? std::string("none") : to_string(failed.front()), quoted(reason));

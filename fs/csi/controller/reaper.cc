@@ -73,7 +73,7 @@ bool Reaper::reap_snapshots(bool thorough) {
     if (!thorough && (!name.starts_with(kDeletedPrefix) || locked_.contains(name))) continue;
     if (!name.starts_with(kDeletedPrefix) && !is_plain(name)) continue;
     const Result<void> reaped = snapshots_.reap(name);
-    if (!reaped.failed_with(ErrorCode::kPermission) || !reaped.error().context.contains("is locked")) {
+    if (!reaped.failed_with(ErrorCode::kPermission)) {
       locked_.erase(name);
       done = note_outcome(name, reaped) && done;
     } else if (locked_.insert(name).second) {

@@ -6,8 +6,8 @@
 #include <ranges>
 #include <set>
 
-#include "common/base/quantity.h"
 #include "common/coding/code.h"
+#include "common/namespace/keep_rules.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/trees/history.h"
@@ -39,9 +39,8 @@ void note_new_lock(Transaction& tx) {
   last_ms = std::max(tx.context().log_time_ms, last_ms + 1);
 }
 
-std::string lock_end_text(const Transaction& tx, const SnapshotRecord& snapshot) {
-  const auto left_ms = static_cast<int64_t>(snapshot.lock.left_ms(tx.context().log_time_ms));
-  return utc_text(tx.context().wall_ns + left_ms * kLockMsNs);
+std::string locked_words(const Transaction& tx, const SnapshotRecord& snapshot) {
+  return "is locked for another " + lock_time_words(snapshot.lock.left_ms(tx.context().log_time_ms));
 }
 
 // Of `places` servers, machines or domains. With too few of them, one has several parts of a code.
@@ -168,7 +167,7 @@ Result<void> lock_by_hand(Transaction& tx, uint64_t epoch, uint64_t lock_ms) {
 Result<void> check_unlocked(const Transaction& tx, const SnapshotRecord& snapshot) {
   if (snapshot.lock.left_ms(tx.context().log_time_ms) == 0) return {};
   return Error(ErrorCode::kPermission,
-               "the snapshot is locked until " + lock_end_text(tx, snapshot) + ": see 'cairn snapshot unlock --help'");
+               "the snapshot " + locked_words(tx, snapshot) + ": see 'cairn snapshot unlock --help'");
 }
 
 Result<void> check_goals_kept(const Transaction& tx, const InodeRecord& file, Goal goal, Goal cold_goal) {
@@ -188,9 +187,9 @@ Result<void> check_goals_kept(const Transaction& tx, const InodeRecord& file, Go
   });
   if (found == nullptr) return {};
   return Error(ErrorCode::kPermission,
-               fmt::format("the snapshot {} contains the file, and is locked until {}: with this goal, it might "
+               fmt::format("the snapshot {} contains the file, and {}: with this goal, it might "
                            "survive fewer losses",
-                           found->name, lock_end_text(tx, *found)));
+                           found->name, locked_words(tx, *found)));
 }
 
 void note_rules_changed(const Transaction& tx, TreeRecord& tree) {
