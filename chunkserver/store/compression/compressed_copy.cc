@@ -86,6 +86,14 @@ Result<void> CompressedCopy::read_singly(uint32_t from, std::span<std::byte> out
   return result;
 }
 
+std::vector<std::pair<uint32_t, uint32_t>> CompressedCopy::find_unreadable() {
+  if (unreadable_.empty()) return {};
+  unreadable_.clear();
+  for (uint32_t unit = 0; unit < units_for(table_.blocks); ++unit)
+    (void)read_source(unit, unit + 1);
+  return std::move(unreadable_);
+}
+
 Result<uint64_t> CompressedCopy::estimate_bytes() {
   std::vector<uint32_t> units;
   for (uint32_t unit = 0; unit < units_for(table_.blocks); ++unit) {

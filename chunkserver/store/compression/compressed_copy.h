@@ -30,8 +30,9 @@ class CompressedCopy {
   Result<bool> step(uint64_t bytes_max);
   // When step() has returned false.
   uint64_t file_bytes() const { return written_bytes_; }
-  // After an error: the ranges [first, end) of live blocks that have caused it.
-  const std::vector<std::pair<uint32_t, uint32_t>>& unreadable() const { return unreadable_; }
+  // After an error. If the source has caused it, reads all of it, and returns the damaged ranges [first, end) of live
+  // blocks.
+  std::vector<std::pair<uint32_t, uint32_t>> find_unreadable();
 
  private:
   enum class Stage : uint8_t { kWrite, kCompare };

@@ -81,7 +81,10 @@ Task<Result<void>> SegmentRewriter::fill(ValueLog::SegmentPtr segment, CopyPtr c
 
 // Repair then replaces these chunks, and the next rewrite skips their dead units.
 Task<void> SegmentRewriter::report_unreadable(uint32_t segment, CopyPtr copy, Error error) {
-  for (const auto& [first, end] : copy->unreadable()) {
+  using Damaged = std::vector<std::pair<uint32_t, uint32_t>>;
+  const Result<Damaged> damaged = co_await pool_.run([copy]() -> Result<Damaged> { return copy->find_unreadable(); });
+  if (!damaged) co_return;
+  for (const auto& [first, end] : *damaged) {
     const LogRange range{{segment, first}, end - first};
     co_await watch_.report_unreadable(range, error);
   }
