@@ -1,7 +1,6 @@
 #include "master/namespace/snapshot_locks/lock_rules.h"
 
 #include <algorithm>
-#include <array>
 #include <fmt/core.h>
 #include <ranges>
 #include <set>
@@ -50,6 +49,28 @@ size_t losses_survived(Goal goal, size_t places) {
   return code->parity / ((code->data + code->parity + places - 1) / places);
 }
 
+// The numbers of servers, of machines, and of the domains at each level. An administrator can begin and end drains, so
+// each is counted with and without such servers. Further servers may be added later.
+std::set<size_t> counts_of_places(const Transaction& tx) {
+  const auto servers = tx.servers_before() | std::views::values;
+  const bool knows_hosts = std::ranges::none_of(servers, [](const ServerRecord& one) { return one.host.empty(); });
+  std::set<size_t> counts{kMaxGoal};
+  for (const bool with_draining : {false, true}) {
+    std::map<size_t, std::set<std::string>> places;
+    for (const ServerRecord& server : servers) {
+      if (server.draining && !with_draining) continue;
+      places[0].insert(server.address);
+      places[1].insert(knows_hosts ? server.host : server.address.substr(0, server.address.rfind(':')));
+      const std::string domain = server.domain + '/';
+      for (size_t end = 0, level = 2; (end = domain.find('/', end + 1)) != std::string::npos; ++level)
+        places[level].insert(domain.substr(0, end));
+    }
+    for (const auto& [kind, names] : places)
+      counts.insert(names.size());
+  }
+  return counts;
+}
+
 bool is_as_safe(const Transaction& tx, Goal goal, Goal cold_goal, const InodeRecord& before) {
   if (goal.copies() < before.attributes.goal.copies()) return false;
   const Goal now = cold_goal.is_set() ? cold_goal : goal;
@@ -57,22 +78,8 @@ bool is_as_safe(const Transaction& tx, Goal goal, Goal cold_goal, const InodeRec
   // All disks with a label may be in one room.
   if (goal.label() != 0 && goal.label() != before.attributes.goal.label()) return false;
   if (now.label() != 0 && now.label() != was.label()) return false;
-  // An administrator can begin and end drains, so the goal must be as safe with and without these servers.
-  std::set<std::string_view> machines, staying_machines, domains;
-  size_t staying = 0;
-  for (const auto& [id, server] : tx.servers_before()) {
-    const std::string& machine = server.host.empty() ? server.address : server.host;
-    machines.insert(machine);
-    domains.insert(std::string_view(server.domain).substr(0, server.domain.find('/')));
-    if (server.draining) continue;
-    staying_machines.insert(machine);
-    ++staying;
-  }
-  // Servers may be added later.
-  const std::array counts{tx.servers_before().size(), machines.size(), domains.size(), staying,
-                          staying_machines.size(),    size_t{kMaxGoal}};
-  return std::ranges::all_of(counts, [&](size_t places) {
-    return places == 0 || losses_survived(now, places) >= losses_survived(was, places);
+  return std::ranges::all_of(counts_of_places(tx), [&](size_t places) {
+    return losses_survived(now, places) >= losses_survived(was, places);
   });
 }
 
