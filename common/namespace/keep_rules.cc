@@ -4,7 +4,6 @@
 #include <functional>
 #include <span>
 
-
 namespace cairn {
 namespace {
 

@@ -73,7 +73,7 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kSnapshotOverdue, "snapshot_overdue", kAttention,
      "check the leader's log, and look for silent mounts with 'cairn doctor'"},
     {WarningCode::kLockingWeakened, "locking_weakened", kAttention,
-     "'cairn events' shows who has changed it; if that was an intruder, see locked-snapshots.md"},
+     "'cairn events' names the certificate that has changed it; if that was an intruder, see locked-snapshots.md"},
     {WarningCode::kLocksKeepSpace, "locks_keep_space", kAttention,
      "delete unlocked snapshots first; then add disks, or end locks with 'cairn snapshot unlock' as root on a master's "
      "machine"},

@@ -376,7 +376,8 @@ Result<std::string> Join::as_chunkserver() {
   if (done && options_.compress && std::ranges::count(config->list("store.compress"), "all") == 0) {
     config->extend_list("store.compress", {"all"});
     if (unit.has_process())
-      report_.warning("compression begins with the next start: when 'cairn ok-to-stop' allows it, restart " + unit.name());
+      report_.warning("compression begins with the next start: when 'cairn ok-to-stop' allows it, restart " +
+                      unit.name());
   }
   // A used directory that is missing must stay so: its disk is not mounted.
   for (const std::string& folder : wanted->directories) {
