@@ -18,7 +18,7 @@ constexpr uint64_t kWaitingPartOfDisk = 100;
 constexpr uint64_t kWaitingPartOfFree = 8;
 constexpr double kHalfDead = 0.5;
 constexpr double kDeadShareWhenIdle = 1.0 / 8;
-// A rewrite that frees less costs too much, unless writers would fail without it.
+// A rewrite that frees less costs too much, unless writers would fail without it, and enough has died in all.
 constexpr double kDeadShareMin = 1.0 / 32;
 constexpr double kDeadShareWhenFull = 1.0 / 1024;
 
@@ -59,10 +59,15 @@ SegmentCompressor::Survey SegmentCompressor::survey() const {
   const auto can_rewrite = [&](const ValueLog::Segment& segment) {
     const auto failed = postponed_.find(segment.number);
     if (failed == postponed_.end() || !log_.is_settled(segment)) return log_.is_settled(segment);
-    return now >= failed->second.until && room_bytes() >= failed->second.bytes_per_block * segment.live_blocks;
+    const Postponed& last = failed->second;
+    // The blocks that have caused the error may have died.
+    const Duration pause =
+        segment.live_blocks < last.live_blocks ? std::min(last.pause, kRewriteFailurePauseMin) : last.pause;
+    return now >= last.at + kSurveyPause + pause && room_bytes() >= last.bytes_per_block * segment.live_blocks;
   };
   Survey found;
-  double most = space_.free_bytes() < segment_bytes_ / 2 ? kDeadShareWhenFull : kDeadShareMin;
+  const bool is_needed = space_.free_bytes() < segment_bytes_ / 2 && survey_.dead_bytes > segment_bytes_ / 16;
+  double most = is_needed ? kDeadShareWhenFull : kDeadShareMin;
   for (const auto& [number, segment] : log_.segments()) {
     const SegmentRecord& record = segment->record;
     const uint64_t plain_bytes = uint64_t{segment->live_blocks} * kBlockSizeBytes;
@@ -120,12 +125,12 @@ Task<void> SegmentCompressor::rewrite(ValueLog::SegmentPtr segment) {
                 quoted(path), (*lacking - std::min(*lacking, room_bytes())) / kMiB + 1);
   }
   Postponed& postponed = postponed_[segment->number];
-  postponed.until = tasks_.clock().now() + kSurveyPause;
+  postponed.at = tasks_.clock().now();
+  postponed.live_blocks = segment->live_blocks;
   postponed.bytes_per_block = (lacking.value_or(0) + blocks - 1) / blocks;
   if (lacking || is_shortage(lacking) || lacking.failed_with(ErrorCode::kCancelled)) co_return;
   log_error("store.not_compressed", "path={} error={}", quoted(path), quoted(lacking.error().message()));
   postponed.pause = std::clamp(4 * postponed.pause, kRewriteFailurePauseMin, kRewriteFailurePauseMax);
-  postponed.until += postponed.pause;
   freeing_bytes_ = 0;
   (void)co_await tasks_.sleep_for(kSurveyPause);  // the cause may affect all segments
 }

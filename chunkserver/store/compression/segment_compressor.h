@@ -42,7 +42,8 @@ class SegmentCompressor {
   };
   // A segment whose rewrite has failed.
   struct Postponed {
-    TimePoint until;
+    TimePoint at;
+    uint32_t live_blocks = 0;      // at that time
     Duration pause{};              // after its last error
     uint64_t bytes_per_block = 0;  // the room that it needs for each live block
   };

@@ -182,14 +182,21 @@ TEST_F(Compression, AFullDiskCompressesItselfAndThenFreesSmallChunks) {
   EXPECT_EQ(t_.unreadable(), 0U);
 }
 
-TEST_F(Compression, AFullDiskFreesEvenOneSmallChunk) {
-  compress_existing(51, 20 * kKiB);
+TEST_F(Compression, AFullDiskFreesScatteredSmallChunksButNotEachOne) {
+  constexpr uint64_t kChunks = uint64_t{16} * 51;  // 51 in each segment
+  compress_existing(kChunks, 20 * kKiB);
   fill_disk(2 * kMiB);
   t_.restart(true);
-  const uint64_t size = t_.disk().file_size(t_.compressed(1)).value();
+  const uint64_t used = t_.used_bytes();
+  const uint64_t written = t_.memory().counters().bytes_written;
   t_.drop(7);
   t_.world->run_for(30s);
-  EXPECT_LT(t_.disk().file_size(t_.compressed(1)).value(), size);
+  EXPECT_LT(t_.memory().counters().bytes_written - written, 64 * kKiB);
+  for (uint64_t id = 7 + 51; id <= kChunks; id += 51)
+    t_.drop(id);
+  t_.world->run_for(30s);
+  EXPECT_GT(t_.memory().counters().bytes_written - written, kMiB);
+  EXPECT_LT(t_.used_bytes(), used);
 }
 
 TEST_F(Compression, TheCleanerDoesNotExpandTheRestOfASegment) {
@@ -251,6 +258,7 @@ TEST_F(Compression, DamageThatARewriteFindsIsReported) {
   t_.world->run_for(5s);
   ASSERT_EQ(t_.bad.size(), 1U);
   EXPECT_EQ(t_.bad[0].first, ChunkId(1));
+  t_.world->run_for(1500s);  // the pause grows, and must end with its cause
   t_.drop(1);
   const uint64_t size = t_.disk().file_size(t_.compressed(1)).value();
   t_.world->run_for(30s);
