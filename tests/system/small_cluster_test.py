@@ -67,7 +67,7 @@ def the_cluster_is_created(c):
 def snapshots_are_scheduled(c):
     c.do_next("cairn snapshot schedule")
     schedule = json.loads(c.hosts["node2"].run("cairn snapshot schedule /mnt/cairn --json"))["schedule"]
-    assert schedule == {"every_ms": DAY_MS, "keep": [{"for_ms": 30 * DAY_MS, "every_ms": DAY_MS}]}, schedule
+    assert schedule == {"every_ms": DAY_MS, "keep": [{"for_ms": 30 * DAY_MS, "every_ms": DAY_MS}], "lock_ms": 0}, schedule
     c.hosts["node2"].run("cairn snapshot schedule /mnt/cairn --every 2s")  # instead of waiting for midnight
     c.wait_until("node2", "ls /mnt/cairn/.snapshots/auto-*/docs/README.md")
     c.hosts["node2"].run("cairn snapshot schedule /mnt/cairn --every 1d")

@@ -374,7 +374,7 @@ def a_schedule_survives_a_failover(cluster):
     cairn("snapshot", "create", tree, "by hand")
     cairn("snapshot", "schedule", tree, "--every", "1s")
     cairn("snapshot", "schedule", tree, "--keep", "3s:1s")
-    assert cairn_json("snapshot", "schedule", tree)["schedule"] == {"every_ms": 1000, "keep": [{"for_ms": 3000, "every_ms": 1000}]}
+    assert cairn_json("snapshot", "schedule", tree)["schedule"] == {"every_ms": 1000, "keep": [{"for_ms": 3000, "every_ms": 1000}], "lock_ms": 0}
     first = wait_for("a scheduled snapshot", lambda: snapshot_names(tree)[1:])[0]
     assert first.startswith("auto-"), first
     cluster.kill(wait_for("a leader", cluster.leader))
