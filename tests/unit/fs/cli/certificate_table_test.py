@@ -10,8 +10,8 @@ from help_texts import help_of, subcommands
 
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
 ALL_ROLES = {"client", "admin", "chunkserver", "master"}
-ROLES_OF_CALLERS = {"kAnybody": ALL_ROLES, "kClients": {"client", "admin"}, "kAdmins": {"admin"}, "kChunkservers": {"chunkserver"},
-                    "kMasters": {"master"}, "kGroup": {"master", "admin"}}
+ROLES_OF_CALLERS = {"kAnybody": ALL_ROLES, "kClients": {"client", "admin", "master"}, "kAdmins": {"admin", "master"},
+                    "kChunkservers": {"chunkserver"}, "kMasters": {"master"}, "kGroup": {"master", "admin"}}
 # cairn-master sends the requests of these commands.
 RUN_ELSEWHERE = {"cmd_metadata.cc": ["master/restore/rescue.cc"], "cmd_cluster.cc": ["fs/cli/cmd_client.cc"]}
 # A local cluster has its own certificates.
@@ -19,11 +19,13 @@ LOCAL_CLUSTER = ("cmd_local.cc", "local_cluster.cc", "top_directory.cc")
 # A mount sends these requests, with its own certificate.
 THROUGH_A_MOUNT = ("mounted_directory.cc",)
 # Requests that these commands do not send to a server, although a source that they use names them.
+LOCKS = {"locked_snapshots", "unlock_snapshots"}
 NOT_SENT = {"cmd_trace.cc": {"activity", "trace"},
-            "cmd_send.cc": {"status"},
+            "cmd_send.cc": {"status", *LOCKS},
+            "cmd_mirror.cc": LOCKS,
             "cmd_snapshot.cc": {"status"},
             "cmd_doctor.cc": {"care_for_server", "remove_server", "set_balancing"},
-            "cmd_dashboard.cc": {"remove_server", "set_balancing", "snapshot_changes", "why"}}
+            "cmd_dashboard.cc": {"remove_server", "set_balancing", "snapshot_changes", "why", *LOCKS}}
 
 
 def methods():

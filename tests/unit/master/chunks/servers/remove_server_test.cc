@@ -77,10 +77,11 @@ TEST_F(RemoveServerTest, TheOnlyCopyOfSomethingGoesOnlyByForce) {
 
 TEST_F(RemoveServerTest, ADamagedLastCopyGoesOnlyByForce) {
   const SimServers::File file = servers_.write("f", true, 1);
-  servers_[file.servers[0]].kill();
   ReportBadReplicaRequest report{.chunk = file.chunk, .version = 1, .server = ServerId{file.servers[0]}};
   report.error = static_cast<uint16_t>(ErrorCode::kCorrupt);
   ASSERT_TRUE(servers_.client.ask(report));
+  servers_.run_for(100ms);
+  servers_[file.servers[0]].kill();
   servers_.run_for(20s);
   ASSERT_EQ(servers_.record(file.chunk).replicas.at(0).state, ReplicaState::kBad);
   EXPECT_TRUE(remove(file.servers[0]).failed_with(ErrorCode::kNotEmpty));
