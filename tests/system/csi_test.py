@@ -352,7 +352,7 @@ def a_locked_snapshot_stays_after_its_deletion(cluster):
         with answers("INVALID_ARGUMENT", "lock"):
             controller.CreateSnapshot(name="s", source_volume_id=volume, parameters={"lock": "soon"})
         controller.CreateSnapshot(name="s", source_volume_id=volume, parameters={"lock": "1d"})
-        controller.DeleteSnapshot(snapshot_id="s")
+        controller.DeleteSnapshot(id="s")
         assert not controller.ListSnapshots().entries
         wait_for_leftovers(controller, ["_snapshots/_deleted-s"])
         cairn("snapshot", "unlock", f"{controller.mount}/csi/{volume}/.snapshots/s")
