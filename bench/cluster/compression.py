@@ -31,12 +31,17 @@ KINDS = ("plain", "compressed")
 LARGE_FILE = 64 * MIB
 
 
+def use(cluster: Cluster) -> None:
+    """Each cluster has its own directory for sockets and run files."""
+    os.environ["CAIRN_RUN_DIR"] = f"{cluster.folder}/run"
+
+
 @contextmanager
 def running(kind: str, servers: int, disk: str = "") -> Iterator[Cluster]:
     cluster = Cluster(chunkservers=servers)
     try:
         # After a restart, the cleaner would move the last, short segment into the open one, which stays plain.
-        store = {"clean_rate": "0"} | ({"compress": '"all"'} if kind == "compressed" else {})
+        store = {"clean_rate": "0"} | ({"compress": '["all"]'} if kind == "compressed" else {})
         cluster.configure({"master": {"cluster": {"delete_grace": '"1s"'}}, "chunkserver": {"store": store}})
         for number in range(1, servers + 1) if disk else []:
             cluster.give_disk(f"chunkserver-{number}", disk, "ext4")
@@ -44,11 +49,13 @@ def running(kind: str, servers: int, disk: str = "") -> Iterator[Cluster]:
         cluster.mount()
         yield cluster
     finally:
+        use(cluster)
         cluster.clean()
 
 
 def restart(cluster: Cluster) -> None:
     """Empties the servers' caches. It also closes all segments, and these are then compressed without a delay."""
+    use(cluster)
     cluster.umount(cluster.mounts[0])
     run(CAIRN, "local", "down", "--dir", cluster.dir)
     cluster.up()
