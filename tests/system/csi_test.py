@@ -354,11 +354,11 @@ def a_locked_snapshot_stays_after_its_deletion(cluster):
         controller.CreateSnapshot(name="s", source_volume_id=volume, parameters={"lock": "1d"})
         controller.DeleteSnapshot(id="s")
         assert not controller.ListSnapshots().entries
-        wait_for_leftovers(controller, ["_snapshots/_deleted-s"])
+        wait_for_leftovers(controller, ["_snapshots/_deleted-s", volume])
         cairn("snapshot", "unlock", f"{controller.mount}/csi/{volume}/.snapshots/s")
         controller.kill()
         controller.start()
-        wait_for_leftovers(controller)
+        wait_for_leftovers(controller, [volume])
 
 
 def a_clone_is_as_safe_as_an_empty_volume_of_its_class(cluster):
