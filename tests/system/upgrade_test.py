@@ -296,7 +296,8 @@ def old_data_is_compressed_and_then_refused(cluster, old, old_mount):
     cluster.umount(old_mount)
     run([local_cluster.CAIRN, "local", "down", "--dir", cluster.dir])
     config = f"{cluster.dir}/config/chunkserver-1.toml"
-    old_config = write(f"{config}.old", read(config))
+    old_config = f"{config}.old"
+    write(old_config, read(config))
     cluster.use(NEW)
     cairn("local", "up", "--dir", cluster.dir, "--compress")
     wait_for("the compressor", lambda: cluster.told()["space"]["saved_bytes"] > len(text) / 2)
