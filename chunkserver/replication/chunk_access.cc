@@ -67,7 +67,7 @@ Result<Capability> ChunkAccess::verify_reader(std::string_view capability, Chunk
 
 Result<void> ChunkAccess::check_fence(const Capability& capability, uint64_t last_sequence) const {
   if (capability.expires_ms >= write_fence_ms_ || !capability.session || last_sequence <= 1) return {};
-  return Error(ErrorCode::kUnauthorized, std::string(kFencedReason));
+  return Error(ErrorCode::kUnauthorized, "the capability is older than a locked snapshot");
 }
 
 Task<Result<void>> ChunkAccess::keep_term(uint64_t term) {

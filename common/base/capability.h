@@ -43,9 +43,6 @@ struct Capability {
   bool operator==(const Capability&) const = default;
 };
 
-// A chunkserver refuses a write with these words although nothing has failed.
-inline constexpr std::string_view kFencedReason = "the capability is older than a locked snapshot";
-
 inline constexpr size_t kCapabilityKeyBytes = 32;  // of new keys; shorter ones are ignored
 inline constexpr size_t kCapabilityBytes = 54;
 
