@@ -138,7 +138,7 @@ def disks_are_unlocked_late_in_any_order(vm):
 def the_recovery_passphrase_replaces_tang(vm):
     vm.run("rm -r /etc/systemd/system/systemd-cryptsetup@*.d")
     vm.reboot()
-    command = MANUAL.block("cryptsetup open").replace("/dev/sdb disk1", "/dev/disk/by-id/virtio-master master")
+    command = MANUAL.block("cryptsetup open").replace("/dev/sdb", "/dev/disk/by-id/virtio-master").replace("disk1", "master")
     wait_until(vm, "systemctl show -P NRestarts cairn-master | grep -vx 0")
     vm.run(f"<~/cairn-authority/node1-master.pass {command}")
     wait_healthy(vm, disks=3)
