@@ -58,6 +58,19 @@ Result<std::unique_ptr<File>> CompressedFile::open(Disk& disk, const std::string
       std::move(*stored), path, table ? std::optional(std::move(*table)) : std::nullopt));
 }
 
+Result<bool> CompressedFile::is_whole(Disk& disk, const std::string& path) {
+  const Result<std::unique_ptr<File>> file = disk.open(path, {.read_only = true});
+  const Result<uint64_t> file_bytes = file ? (*file)->size() : file.error();
+  if (!file_bytes) return file_bytes.error();
+  for (const TableCopy copy : {TableCopy::kFirst, TableCopy::kSecond}) {
+    const Result<UnitTable> table = read_table(**file, *file_bytes, copy);
+    if (is_shortage(table)) return table.error();
+    if (!table) continue;
+    return *file_bytes == round_up_to_block(table->offset_of(units_for(table->blocks))) + table->offset_of(0);
+  }
+  return false;
+}
+
 uint32_t CompressedFile::unit_at(uint64_t offset) const {
   return static_cast<uint32_t>(std::min<uint64_t>(offset / kUnitBytes, table_->ends.size()));
 }

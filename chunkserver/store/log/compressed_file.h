@@ -19,6 +19,9 @@ class CompressedFile final : public File {
  public:
   // If both tables are damaged, this succeeds: the size is then 0, and reads fail.
   static Result<std::unique_ptr<File>> open(Disk& disk, const std::string& path, OpenFlags flags);
+  // True if the file has an intact table, and exactly the size that this table implies. The file's name does not
+  // matter.
+  static Result<bool> is_whole(Disk& disk, const std::string& path);
   CompressedFile(std::unique_ptr<File> stored, std::string path, std::optional<UnitTable> table)
       : stored_(std::move(stored)), path_(std::move(path)), table_(std::move(table)) {}
 

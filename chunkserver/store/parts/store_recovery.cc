@@ -10,6 +10,7 @@
 #include "chunkserver/store/hard_disks/index_place.h"
 #include "chunkserver/store/identity.h"
 #include "chunkserver/store/index_age.h"
+#include "chunkserver/store/log/compressed_file.h"
 #include "chunkserver/store/log/segment_content.h"
 #include "chunkserver/store/log/value_log.h"
 #include "chunkserver/store/parts/store_salvage.h"
@@ -201,6 +202,35 @@ Result<void> adopt_form(Disk& disk, const std::string& path, SegmentRecord& reco
   return {};
 }
 
+// A compressed segment has a file with the plain name after a crash, or because an administrator has put back a backup.
+// Such a backup must neither give way to a truncated file, nor get holes although it is compressed.
+Result<void> sort_out_plain_name(Disk& disk, const std::string& folder, uint32_t number) {
+  const std::string plain = segment_path(folder, number, SegmentForm::kPlain);
+  const std::string compressed = segment_path(folder, number, SegmentForm::kCompressed);
+  const Result<bool> is_whole = CompressedFile::is_whole(disk, compressed);
+  if (!is_whole && !is_whole.failed_with(ErrorCode::kNotFound)) return is_whole.error();
+  if (is_whole && *is_whole) return {};
+  const Result<bool> is_misnamed = CompressedFile::is_whole(disk, plain);
+  if (!is_misnamed) return is_misnamed.error();
+  Result<void> done = is_whole ? disk.rename(compressed, compressed + ".replaced") : Result<void>();
+  if (done && *is_misnamed) done = disk.rename(plain, compressed);
+  return done ? disk.sync_folder(folder) : done;
+}
+
+// The names in the log's directory, after sort_out_plain_name().
+Result<std::vector<std::string>> list_segments(Disk& disk, const SegmentsFound& found) {
+  const Result<std::vector<std::string>> names = disk.list(found.folder);
+  if (!names) return names;
+  for (const std::string& name : *names) {
+    const std::optional<uint32_t> number = segment_number(name);
+    if (!number || segment_form(name) != SegmentForm::kPlain) continue;
+    const auto record = found.records.find(*number);
+    if (record == found.records.end() || !record->second.compressed()) continue;
+    if (const Result<void> done = sort_out_plain_name(disk, found.folder, *number); !done) return done.error();
+  }
+  return disk.list(found.folder);
+}
+
 // Removes files without a record, which contain no live data: count_start() has checked that the index is the right
 // one. If a segment has a file in both forms, each has all live blocks, and the one that the record names stays.
 Result<SegmentsFound> find_segments(Disk& disk, const KvStore& kv, const std::string& folder, WriteBatch& batch) {
@@ -216,7 +246,7 @@ Result<SegmentsFound> find_segments(Disk& disk, const KvStore& kv, const std::st
         return {};
       });
   if (!read) return read.error();
-  Result<std::vector<std::string>> names = disk.list(folder);
+  Result<std::vector<std::string>> names = list_segments(disk, found);
   if (!names) return names.error();
   std::set<std::string> paths;
   for (const std::string& name : *names)

@@ -290,6 +290,38 @@ TEST_F(Compression, ALostOrTruncatedFileIsReportedWithoutAReader) {
   EXPECT_EQ(reported, (std::set<uint64_t>{1, 2, 3, 4, 7, 8}));
 }
 
+TEST_F(Compression, ACompressedFileThatIsPutBackUnderThePlainNameGetsNoHoles) {
+  compress_existing(16, 128 * kKiB);
+  t_.drop(1);
+  t_.world->run_for(2s);
+  t_.close();
+  const std::string aside = t_.options.folder + "/aside";
+  ASSERT_TRUE(t_.disk().rename(t_.compressed(1), aside));
+  t_.new_world();
+  t_.open();
+  t_.close();
+  ASSERT_TRUE(t_.disk().rename(aside, segment_path(t_.log(), 1)));
+  t_.new_world();
+  t_.open();
+  EXPECT_EQ(t_.unreadable(), 0U);
+  EXPECT_TRUE(t_.disk().exists(t_.compressed(1)).value());
+}
+
+TEST_F(Compression, APlainBackupReplacesATruncatedFile) {
+  t_.add_many(8, 256 * kKiB);
+  const std::string backup = read_file(t_.disk(), segment_path(t_.log(), 1)).value();
+  t_.restart(true);
+  t_.world->run_for(10s);
+  t_.close();
+  ASSERT_TRUE(t_.disk().open(t_.compressed(1), {}).value()->truncate(64 * kKiB));
+  const auto file = t_.disk().open(segment_path(t_.log(), 1), {.create = true});
+  ASSERT_TRUE(file.value()->write(0, Buffer::copy_of(backup).span()));
+  t_.new_world();
+  t_.open();
+  EXPECT_EQ(t_.unreadable(), 0U);
+  EXPECT_EQ(t_.files(".replaced"), 1U);
+}
+
 TEST_F(Compression, AnOpenFileThatWasRemovedIsPutBack) {
   compress_existing(2, kMiB);
   ASSERT_EQ(t_.unreadable(), 0U);
@@ -325,6 +357,24 @@ TEST(CompressionRace, ChunksAreClonedDeletedAndReadDuringARewrite) {
     t.close();
     expect_records_agree(t);
   }
+}
+
+// A hole in the original would make the comparison fail, and the work would be repeated after a pause.
+TEST(CompressionRace, DeletionsDoNotSpoilARewrite) {
+  constexpr uint64_t kChunks = 12;
+  CompressingStore t;
+  t.add_many(kChunks, 256 * kKiB);
+  t.slow_disk = true;
+  t.restart(true);
+  while (t.files("making") == 0)
+    ASSERT_TRUE(t.world->step());
+  for (uint64_t id = 1; id <= kChunks; id += 2)
+    t.drop(id);
+  ASSERT_EQ(t.files("making"), 1U);
+  while (t.files("making") > 0)
+    ASSERT_TRUE(t.world->step());
+  EXPECT_EQ(t.files(".zlog"), 1U);
+  EXPECT_EQ(t.unreadable(), 0U);
 }
 
 // The first compression, and a rewrite of its result.
