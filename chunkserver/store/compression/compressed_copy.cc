@@ -71,27 +71,41 @@ Result<Buffer> CompressedCopy::read_source(uint32_t first, uint32_t end) {
   return plain;
 }
 
-// The damage may be in a dead block.
+// The damage may be in a dead block. A bad sector can block the disk for seconds at each read, so a compressed unit,
+// which fails as a whole, is read only once.
 Result<void> CompressedCopy::read_singly(uint32_t from, std::span<std::byte> out) {
+  const uint32_t step = segment_form(source_->path()) == SegmentForm::kCompressed ? kUnitBlocks : 1;
+  const uint32_t end = from + static_cast<uint32_t>(out.size() / kBlockSizeBytes);
   Result<void> result;
-  for (uint32_t block = from; !out.empty(); ++block, out = out.subspan(kBlockSizeBytes)) {
-    if (!live_[block]) continue;
-    const Result<void> read = source_->read(block, out.first(kBlockSizeBytes), /*past_cache=*/true);
+  for (uint32_t first = from; first < end; first += step) {
+    if (step == 1 && !live_[first]) continue;
+    const uint32_t blocks = std::min(step, end - first);
+    const Result<void> read =
+        source_->read(first, out.subspan(size_t{first - from} * kBlockSizeBytes, size_t{blocks} * kBlockSizeBytes),
+                      /*past_cache=*/true);
     if (read) continue;
     if (!is_damage(read)) return read;
     result = read;
-    if (unreadable_.empty() || unreadable_.back().second != block) unreadable_.emplace_back(block, block);
-    ++unreadable_.back().second;
+    for (uint32_t block = first; block < first + blocks; ++block) {
+      if (live_[block]) unreadable_.insert(block);
+    }
   }
   return result;
 }
 
 std::vector<std::pair<uint32_t, uint32_t>> CompressedCopy::find_unreadable() {
   if (unreadable_.empty()) return {};
-  unreadable_.clear();
-  for (uint32_t unit = 0; unit < units_for(table_.blocks); ++unit)
-    (void)read_source(unit, unit + 1);
-  return std::move(unreadable_);
+  for (uint32_t unit = 0; unit < units_for(table_.blocks); ++unit) {
+    const auto next = unreadable_.lower_bound(unit * kUnitBlocks);
+    const bool is_known = next != unreadable_.end() && *next / kUnitBlocks == unit;
+    if (!is_known) (void)read_source(unit, unit + 1);
+  }
+  std::vector<std::pair<uint32_t, uint32_t>> ranges;
+  for (const uint32_t block : unreadable_) {
+    if (ranges.empty() || ranges.back().second != block) ranges.emplace_back(block, block);
+    ++ranges.back().second;
+  }
+  return ranges;
 }
 
 Result<uint64_t> CompressedCopy::estimate_bytes() {

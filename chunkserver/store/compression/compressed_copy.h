@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -40,7 +41,7 @@ class CompressedCopy {
   uint32_t live_in(uint32_t unit) const;
   // The units [first, end), past the page cache.
   Result<Buffer> read_source(uint32_t first, uint32_t end);
-  // Reads each live block alone, and notes those that fail.
+  // Reads each live block, or each compressed unit, alone. Notes the live blocks that fail.
   Result<void> read_singly(uint32_t from, std::span<std::byte> out);
   Result<void> write_units(uint32_t end, uint64_t bytes_max);
   Result<void> write_tables();
@@ -52,7 +53,7 @@ class CompressedCopy {
   std::vector<bool> live_;  // up to the last live block
   uint32_t live_blocks_ = 0;
   UnitTable table_;
-  std::vector<std::pair<uint32_t, uint32_t>> unreadable_;
+  std::set<uint32_t> unreadable_;  // live blocks
 
   Stage stage_ = Stage::kWrite;
   uint32_t next_unit_ = 0;
