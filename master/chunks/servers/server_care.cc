@@ -15,11 +15,26 @@ namespace {
 
 constexpr size_t kLabelBytesMax = 32;
 
+// The bytes by which the data of the draining servers grows, unless each disk that can take it compresses.
+uint64_t growth_by_draining(const ServerTable& servers, const ClusterView& view) {
+  uint64_t saved = 0;
+  bool all_compress = true;
+  for (const ServerView& server : view.servers()) {
+    const LiveServer* live = servers.find(server.server);
+    if (live == nullptr) continue;
+    if (server.draining) saved += live->space.saved_bytes;
+    if (!server.draining && server.takes_chunks())
+      all_compress &= !live->space.disks.empty() && std::ranges::all_of(live->space.disks, &DiskReport::compresses);
+  }
+  return all_compress ? 0 : saved;
+}
+
 // The reason why the server's chunks cannot all move to other servers; empty if they can.
-std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal, bool has_parts) {
+std::string what_hinders(const ServerTable& servers, ServerId leaving, Goal goal, bool has_parts) {
+  const ClusterView view = servers.view();
   uint64_t room = 0;
   size_t others = 0, with_room = 0;
-  uint64_t used = 0;
+  uint64_t used = growth_by_draining(servers, view);
   for (const ServerView& server : view.servers()) {
     if (server.draining) {
       used += server.total_bytes - std::min(server.total_bytes, server.free_bytes);
@@ -57,9 +72,11 @@ std::string what_hinders_writers(const ServerTable& servers, uint8_t min_copies)
 
 std::string what_hinders_disks(const SpaceReport& space) {
   uint64_t used = 0, room = 0;
+  const bool expands = std::ranges::any_of(
+      space.disks, [](const DiskReport& disk) { return disk_state(disk) == DiskState::kOk && !disk.compresses; });
   for (const DiskReport& disk : space.disks) {
     if (disk_state(disk) == DiskState::kDraining)
-      used += disk.total_bytes - std::min(disk.total_bytes, disk.free_bytes);
+      used += disk.total_bytes - std::min(disk.total_bytes, disk.free_bytes) + (expands ? disk.saved_bytes : 0);
     if (disk_state(disk) == DiskState::kOk) room += disk.free_bytes;
   }
   if (room >= used) return {};
@@ -123,7 +140,7 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const Survival
   if (drains) {
     const Goal goal = room.core.machine().cluster().default_goal;
     const bool has_parts = room.core.machine().counters().cold.coded_chunks() > 0;
-    reply.warning = what_hinders(room.servers.view(), request.server, goal, has_parts);
+    reply.warning = what_hinders(room.servers, request.server, goal, has_parts);
   } else if (request.care == ServerCare::kMaintenance && request.for_ms > 0) {
     const Result<InodeRecord> root = co_await room.inode(kRootInode);
     if (root) reply.warning = what_hinders_writers(room.servers, room.least_copies(root->attributes.min_copies));

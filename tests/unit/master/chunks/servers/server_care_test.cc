@@ -140,6 +140,22 @@ TEST_F(ServerCareTest, DrainingADiskWarnsIfTheOthersAreTooFull) {
   EXPECT_TRUE(servers.client.ask(request).value().warning.contains("too little free space"));
 }
 
+TEST_F(ServerCareTest, TheWarningKnowsThatCompressedDataGrowsOnOtherDisks) {
+  for (const bool compresses : {false, true}) {
+    SimServers servers(4);
+    for (uint64_t id = 1; id <= 4; ++id) {
+      servers[id].space.free_bytes = 90 * kGiB;
+      servers[id].space.disks.push_back({.folder = "/b", .free_bytes = kGiB, .state = "ok", .compresses = compresses});
+    }
+    servers[1].space.saved_bytes = 500 * kGiB;
+    servers[1].space.disks.push_back({.folder = "/a", .state = "ok", .saved_bytes = 500 * kGiB});
+    servers.run_for(2s);
+    const CareForServerRequest request{.server = ServerId{1}, .care = ServerCare::kDrain, .folder = "/a"};
+    EXPECT_EQ(servers.client.ask(request).value().warning.contains("too little free space"), !compresses);
+    EXPECT_EQ(care(servers, 1, ServerCare::kDrain).value().warning.contains("too little free space"), !compresses);
+  }
+}
+
 TEST_F(ServerCareTest, AWriterThatNeedsMoreCopiesThanTheRootCausesAWarning) {
   SimServers servers(3);
   ASSERT_TRUE(care(servers, 1, ServerCare::kMaintenance, 600'000));
