@@ -16,6 +16,7 @@ add_subdirectory(sessions)
 add_subdirectory(trees)
 add_subdirectory(claims)
 add_subdirectory(rates)
+add_subdirectory(changes)
 add_subdirectory(service)
 add_subdirectory(restore)
 

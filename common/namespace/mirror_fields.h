@@ -10,6 +10,8 @@ namespace cairn {
 
 // The mountpoint of a session that writes a mirror begins with this.
 inline constexpr std::string_view kReceiverPrefix = "mirror:";
+// The name of a receiver's work directory begins with this.
+inline constexpr std::string_view kWorkDirectoryPrefix = ".cairn-receiving-";
 // Marks the error of a pin as a whole warning, which is not about the lag. It is stored, so it never changes.
 inline constexpr std::string_view kBothWritable = "both sites are writable";
 inline constexpr size_t kMirrorTextBytesMax = 4096;  // of an error or a path in a MirrorOp

@@ -109,6 +109,10 @@ Description describe_one(const CommitOp& op) {
   if (!changes && std::ranges::all_of(op.chunks, &CommitOp::Chunk::seal)) it.inodes[0].recall.reset();
   return it;
 }
+// Rights for the single files: see ClientRights::keep_writable().
+Description describe_one(const ClosedFilesOp& /*op*/) {
+  return {.rights = {{{}, Need::kWrite}}};
+}
 Description describe_one(const CloneRangeOp& op) {
   return {.inodes = {{op.target, RecallKind::kExclusive}, {op.source, RecallKind::kReader}},
           .rights = {{op.source, Need::kRead}, {op.target, Need::kWrite}}};
@@ -166,6 +170,9 @@ Description describe_one(const CreateTreeOp& op) {
           .creates = FileType::kDirectory,
           .about_trees = true,
           .freezes = op.first_limits};
+}
+Description describe_one(const SetChangeListOp& op) {
+  return {.rights = {{op.directory, Need::kManage}}, .frees_space = !op.on, .about_trees = true};
 }
 Description describe_one(const EscrowOp& op) {
   if (op.give_back) return {.frees_space = true, .about_trees = true};

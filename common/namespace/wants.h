@@ -104,6 +104,12 @@ inline std::vector<Want> wants_of(const SnapshotChangesRequest& request) {
 inline std::vector<Want> wants_of(const MirrorInfoRequest& request) {
   return {{.inode = request.directory, .need = Need::kInside}};
 }
+inline std::vector<Want> wants_of(const ChangeListsRequest& request) {
+  return {{.inode = request.directory, .need = Need::kInside}};
+}
+inline std::vector<Want> wants_of(const ReadChangesRequest& request) {
+  return {{.inode = request.directory, .need = Need::kInside}};
+}
 inline std::vector<Want> wants_of(const AccountsRequest& request) {
   return {{.inode = request.directory, .need = Need::kInside}};
 }

@@ -8,8 +8,8 @@ add_library(cairn::kj_fix ALIAS cairn_kj_fix)
 
 # A schema follows those that it imports, because the plain types are defined in this order.
 cairn_capnp(schemas events.capnp
-  types.capnp trees.capnp mirror.capnp changes.capnp meta.capnp activity.capnp sessions.capnp chunk.capnp
-  survival.capnp cold.capnp control.capnp admin.capnp)
+  types.capnp trees.capnp mirror.capnp change_lists.capnp changes.capnp meta.capnp activity.capnp sessions.capnp
+  chunk.capnp survival.capnp cold.capnp control.capnp admin.capnp)
 
 # Writes the plain types, and the functions that convert them.
 cairn_instrument(OFF)

@@ -4,6 +4,7 @@
 @0xc7e51d09a3b6f284;
 
 using Cxx = import "/capnp/c++.capnp";
+using Lists = import "/common/proto/change_lists.capnp";
 using Mirror = import "/common/proto/mirror.capnp";
 using Trees = import "/common/proto/trees.capnp";
 using Types = import "/common/proto/types.capnp";
@@ -337,12 +338,15 @@ struct MetaOp $message {
     claim @28 :Trees.ClaimOp;
     createTree @29 :Trees.CreateTreeOp;
     mirror @30 :Mirror.MirrorOp;
+    setChangeList @31 :Lists.SetChangeListOp;
+    closedFiles @32 :Lists.ClosedFilesOp;
   }
 }
 
 struct JournalEntry $byHand {
   at @0 :Int64;                   # when the change was made
   op @1 :MetaOp;                  # not a JournalOp
+  origin @2 :Lists.Origin;        # not sent if it has its default value
 }
 
 struct MutateRequest {
@@ -351,6 +355,8 @@ struct MutateRequest {
   firstUnacknowledged @2 :UInt64; # the session has received all replies below this number
   now @3 :Int64;                  # the time of the change if the master's clock is behind it, by up to 10 s
   op @4 :MetaOp;
+  origin @5 :Lists.Origin $omitDefault;
+  certificate @6 :Data $omitDefault;  # set by the leader, for lists of changes: the name in the sender's certificate
 }
 
 struct MutationReply $also("bool repeated = false;") {

@@ -49,16 +49,20 @@ static void read_holders(Reader in, std::vector<SessionId>& out) {
 
 static void write(wire::MetaOp::Builder out, const MetaOp& in);
 static void read(wire::MetaOp::Reader in, MetaOp& out);
+static void write(wire::Origin::Builder out, const Origin& in);
+static void read(wire::Origin::Reader in, Origin& out);
 
 static void write(wire::JournalEntry::Builder out, const JournalEntry& in) {
   out.setAt(in.at);
   write(out.initOp(), in.op);
+  if (in.origin != Origin()) write(out.initOrigin(), in.origin);
 }
 
 static void read(wire::JournalEntry::Reader in, JournalEntry& out) {
   read(in.getAt(), out.at);
   if (in.getOp().isJournal()) refuse("a metadata batch contains another one");
   read(in.getOp(), out.op);
+  if (in.hasOrigin()) read(in.getOrigin(), out.origin);
 }
 
 // The schema has a number for it.

@@ -62,6 +62,8 @@ CAIRN_METHOD(34, "decode_chunk", DecodeChunkRequest, DecodeChunkReply, kClients)
 CAIRN_METHOD(35, "rates", RatesRequest, RatesReply, kClients)
 CAIRN_METHOD(36, "snapshot_changes", SnapshotChangesRequest, SnapshotChangesReply, kClients)
 CAIRN_METHOD(37, "mirror_info", MirrorInfoRequest, MirrorInfoReply, kClients)
+CAIRN_METHOD(38, "change_lists", ChangeListsRequest, ChangeListsReply, kClients)
+CAIRN_METHOD(39, "read_changes", ReadChangesRequest, ReadChangesReply, kClients)
 // any program to chunkserver; a capability determines what it may do with which chunk
 CAIRN_METHOD(100, "chunk_write", ChunkWriteRequest, ChunkWriteReply, kAnybody)
 CAIRN_METHOD(101, "chunk_sync", ChunkSyncRequest, ChunkSyncReply, kAnybody)

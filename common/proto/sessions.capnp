@@ -28,6 +28,7 @@ struct OpenSessionRequest {
   readsParts @6 :Bool;            # it can read coded chunks
   limitsRates @7 :Bool;           # it enforces rate limits
   place @8 :MountPlace $omitDefault;
+  sendsOrigins @9 :Bool;          # for lists of changes
 }
 
 struct ActsAs $defined {
@@ -157,6 +158,7 @@ struct RenewSessionRequest {
   limitsRates @13 :Bool;          # as in OpenSessionRequest
   snapshotReads @14 :List(SnapshotRead);  # the most recent ones first
   place @15 :MountPlace $omitDefault;
+  sendsOrigins @16 :Bool;         # as in OpenSessionRequest
 }
 
 struct RenewSessionReply {

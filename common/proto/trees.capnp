@@ -398,6 +398,7 @@ struct TreeRules {
   trash @1 :Bool;
   treeLimits @2 :Bool;
   ownerLimits @3 :Bool;
+  changeLists @4 :Bool;
 }
 
 enum OrderKind {

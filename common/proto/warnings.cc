@@ -81,6 +81,8 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kMirrorTrouble, "mirror_trouble", kAttention, "see 'cairn mirror status'"},
     {WarningCode::kMirrorsUnknown, "mirrors_unknown", kAttention, "check the leader's disk and log"},
     {WarningCode::kRateLimitsIgnored, "rate_limits_ignored", kAttention, "upgrade them"},
+    {WarningCode::kChangeListShort, "change_list_short", kAttention,
+     "raise --max or lower --keep with 'cairn changes on'"},
     {WarningCode::kCertificateExpiring, "certificate_expiring", kAttention,
      "see 'certificates' and 'sessions' in 'cairn status --json'"},
     {WarningCode::kUnclassified, "unclassified", kAttention,

@@ -58,6 +58,7 @@ enum class WarningCode : uint8_t {
   kMirrorTrouble,
   kMirrorsUnknown,
   kRateLimitsIgnored,
+  kChangeListShort,
   kCertificateExpiring,
   kUnclassified,  // from a leader up to 0.5.0; keep it last
 };

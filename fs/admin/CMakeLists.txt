@@ -4,6 +4,8 @@ cairn_library(admin
     activity/activity.cc
     activity/errno_names.cc
     activity/call_trace.cc
+    changes/change_lists.cc
+    changes/position_file.cc
     cluster/exports.cc
     cluster/group_changes.cc
     cluster/health.cc
@@ -83,6 +85,9 @@ cairn_cold_library(admin)
 cairn_library(trash_removals SOURCES trees/trash_removals.cc DEPS cairn::messages)
 cairn_library(tree_listings SOURCES trees/snapshot_diff.cc trees/trash_selection.cc
   DEPS cairn::admin cairn::trash_removals cairn::proto cairn::runtime)
+
+# `cairn watch` handles many changes per second, so it needs optimization.
+cairn_library(change_watch SOURCES changes/change_watch.cc changes/file_names.cc DEPS cairn::admin cairn::runtime)
 
 # The commands of the mirror, with their pipes and processes.
 cairn_library(mirror_commands

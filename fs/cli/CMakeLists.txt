@@ -3,6 +3,8 @@ cairn_library(typed_values SOURCES typed_values.cc DEPS cairn::messages cairn::b
 # The command line, which includes `cairn mount`.
 cairn_executable(cairn
   SOURCES
+    change_output.cc
+    cmd_changes.cc
     cmd_claim.cc
     cmd_client.cc
     cmd_clone.cc
@@ -39,6 +41,7 @@ cairn_executable(cairn
     cmd_trace.cc
     cmd_trash.cc
     cmd_warm.cc
+    cmd_watch.cc
     fsck_output.cc
     full_screen.cc
     interrupts.cc
@@ -50,4 +53,4 @@ cairn_executable(cairn
     rate_options.cc
     trace_output.cc
     usage.cc
-  DEPS cairn::dashboard cairn::mirror_commands cairn::admin cairn::typed_values cairn::mount cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)
+  DEPS cairn::change_watch cairn::dashboard cairn::mirror_commands cairn::admin cairn::typed_values cairn::mount cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)

@@ -280,7 +280,8 @@ void add_snapshot_commands(CLI::App& app, Action& action) {
       ->add_option("path", arguments->to,
                    "Path of a new, writable copy (default: the original place; its content moves aside)")
       ->check([](const std::string& text) { return text.empty() ? "it is empty" : ""; });
-  restore->add_flag("--force", arguments->force, "Roll back although exports, claims or mirrors below move aside");
+  restore->add_flag("--force", arguments->force,
+                    "Roll back although exports, claims, mirrors or lists of changes below move aside");
   restore->footer(
       "Examples:\n"
       "  cairn snapshot restore /mnt/cairn/db/.snapshots/monday                      # roll back\n"

@@ -79,6 +79,8 @@ void add_mirror_commands(CLI::App& app, Action& action);    // mirror pull|serve
 void add_quota_commands(CLI::App& app, Action& action);     // quota set|get|list|remove, usage on|off, du
 void add_claim_commands(CLI::App& app, Action& action);     // claim take|offer|release|get|list
 void add_rate_commands(CLI::App& app, Action& action);      // rate set|get
+void add_changes_commands(CLI::App& app, Action& action);   // changes on|off|get|list
+void add_watch_command(CLI::App& app, Action& action);
 void add_goal_commands(CLI::App& app, Action& action);      // goal get|set
 void add_server_commands(CLI::App& app, Action& action);    // server drain|undrain|maintenance|balance|disks|remove
 void add_master_commands(CLI::App& app, Action& action);    // master status|add|remove|transfer

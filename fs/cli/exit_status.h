@@ -9,6 +9,7 @@ inline constexpr int kExitUsage = 2;     // wrong options or arguments
 inline constexpr int kExitDegraded = 3;  // `cairn status`: something needs attention; `ok-to-stop`: not now
 inline constexpr int kExitNotRunning =
     4;  // `cairn status`: no master leads; `cairn local status`: not all programs run
+inline constexpr int kExitGap = 5;  // `cairn watch`: changes are missing
 
 // `cairn fsck` returns a sum of these, as fsck(8) does.
 inline constexpr int kExitCorrected = 1;    // errors were found, and all of them corrected

@@ -40,6 +40,8 @@ void add_all_commands(CLI::App& app, Action& action, const std::vector<std::stri
   add_stream_commands(app, action);
   add_quota_commands(app, action);
   add_rate_commands(app, action);
+  add_changes_commands(app, action);
+  add_watch_command(app, action);
   add_claim_commands(app, action);
   add_goal_commands(app, action);
   add_info_command(app, action);

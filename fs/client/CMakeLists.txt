@@ -26,6 +26,9 @@ cairn_library(client
     cache/block_store.cc
     cache/disk_cache.cc
     cache/range_cache.cc
+    changes/change_reads.cc
+    changes/close_reports.cc
+    changes/origins.cc
     data/chain_trial.cc
     data/chunk_writer.cc
     data/near_reads.cc

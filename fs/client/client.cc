@@ -183,6 +183,7 @@ void Client::connect_parts() {
       [this] { return recalls.writes_back(servers.writes().arrived_bytes(), servers.waits_for_busy_server()); });
   master.set_snapshot_reads([this] { return snapshot_reads.report(); });
   master.set_own_changes(&journal);
+  master.set_origins([this](const MetaOp& op, RequestId request) { return origins.of(op, request); });
   journal.on_refused([this](const MetaOp& op, const std::vector<InodeId>& touched) { change_refused(op, touched); });
   leases.set_busy([this](const Inode& inode) { return idle_leases.is_busy(inode); });
   leases.set_inodes_in([this](InodeId directory) { return inodes_in(names, directory); });
@@ -206,6 +207,7 @@ Task<Result<void>> Client::start() {
   leases.start([this](Recall recall) { return recalls.handle(std::move(recall)); },
                [this](InodeId inode) { return recalls.forget_lease(inode); });
   if (takes_over) co_await takeover.resume();
+  if (takes_over) closes.restore();
   orders.start();
   tasks.spawn(files.tell_closed());
   tasks.spawn(tidy_up());
@@ -332,6 +334,7 @@ Task<Result<void>> Client::close(TimePoint deadline) {
     synced = co_await sync_all(deadline);
     if (unsynced().empty()) break;
   }
+  co_await closes.report(std::min(deadline, world.clock().now() + kMasterAttempt));
   master.set_closing(true);  // read-ahead must not delay the end
   co_await tasks.stop();
   // Recalls are still being handled, and may change the list.

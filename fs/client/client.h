@@ -11,6 +11,9 @@
 #include "fs/client/ahead/tree_ahead.h"
 #include "fs/client/cache/disk_cache.h"
 #include "fs/client/cache/range_cache.h"
+#include "fs/client/changes/change_reads.h"
+#include "fs/client/changes/close_reports.h"
+#include "fs/client/changes/origins.h"
 #include "fs/client/data/replica_reader.h"
 #include "fs/client/data/server_pool.h"
 #include "fs/client/file_locks.h"
@@ -212,6 +215,7 @@ class Client final : public FileSystem {
   ClusterId cluster() const override { return master.cluster(); }
   void set_activity(const std::weak_ptr<ActivitySource>& source) override { master.set_activity(source); }
   Task<bool> report_activity(Activity activity) override { return master.report_activity(std::move(activity)); }
+  void set_origin_source(const std::weak_ptr<OriginSource>& source) override { origins.set_source(source); }
   void set_rate_listener(const std::weak_ptr<RateListener>& listener) override { master.set_rate_listener(listener); }
   Task<Result<RatesReply>> rates_of(std::vector<InodeId> ids) override { return master.rates_of(std::move(ids)); }
   uint64_t take_fetched_bytes(InodeId inode, uint64_t bytes_max) override;
@@ -249,6 +253,9 @@ class Client final : public FileSystem {
   LostFiles lost_files;
   SnapshotReads snapshot_reads;
   LocalFiles files;
+  Origins origins{inodes, escrow};
+  CloseReports closes{world, master, inodes, origins, tasks};
+  ChangeReads change_reads{world, master, journal, tasks};
   Charges charges;
   SmallFilePrefetcher small_files;
   TreeAhead tree_ahead;

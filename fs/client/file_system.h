@@ -182,6 +182,16 @@ class RateListener {
   virtual void release_waiting() = 0;
 };
 
+// What the kernel knows about operations, for lists of changes (fs/fuse/callers).
+class OriginSource {
+ public:
+  virtual ~OriginSource() = default;
+  // The user and the program that wait for this request.
+  virtual Origin caller_of(RequestId request) = 0;
+  // Sets the origin's directory and name, if the kernel has a name for the inode.
+  virtual void set_name(Origin& origin, InodeId inode) = 0;
+};
+
 class FileSystem {
  public:
   // Opens a session with the masters. If none responds within connect_timeout, fails with kUnavailable and their
@@ -382,6 +392,7 @@ class FileSystem {
   virtual void set_activity(const std::weak_ptr<ActivitySource>& /*source*/) {}
   // Returns whether the leader wants further reports.
   virtual Task<bool> report_activity(Activity /*activity*/) { co_return false; }
+  virtual void set_origin_source(const std::weak_ptr<OriginSource>& /*source*/) {}
   virtual void set_rate_listener(const std::weak_ptr<RateListener>& /*listener*/) {}
   // The limits that apply to at most kRatesAskedMax inodes. Gives up after some seconds.
   virtual Task<Result<RatesReply>> rates_of(std::vector<InodeId> /*inodes*/) { co_return RatesReply(); }

@@ -92,6 +92,9 @@ enum class Counted : uint8_t {
   kClosed,   // not open here, which must still be reported
 };
 
+// Whether the masters' lists of changes must still learn that a written file was closed (CloseReports).
+enum class CloseReport : uint8_t { kNone, kInherited, kWaiting, kSent };
+
 struct Inode {
   explicit Inode(InodeId id) { attributes.inode = id; }
   Inode(const Inode&) = delete;
@@ -105,7 +108,8 @@ struct Inode {
   bool unused() const {
     bool leased = lease.stage != HeldState::Stage::kNone || lease.lowering || lease.returns > 0;
     bool counted_open = counted != Counted::kNo || close_on_its_way;
-    bool busy = uses > 0 || changing > 0 || opening > 0 || in_journal || has_losses();
+    bool busy =
+        uses > 0 || changing > 0 || opening > 0 || in_journal || has_losses() || close_report != CloseReport::kNone;
     return !leased && !recalls && edition == 0 && !file && !counted_open && !busy;
   }
   bool has_losses() const { return changes_lost || data_lost || fails_sync; }
@@ -166,14 +170,19 @@ struct Inode {
 
   // ---- losses (Inodes::lose_data())
   bool data_lost = false;   // and no fsync has reported it
+  bool incomplete = false;  // data was lost since it was last opened for writing, or emptied
   bool fails_sync = false;  // data or changes were lost, and neither an fsync nor `cairn sync` has reported it
   uint32_t creator = 0;     // the thread that has created it on this mount (LostFiles); 0: unknown, or a directory
 
   // ---- open handles (LocalFiles)
   Counted counted = Counted::kNo;
   SqliteLog::Kind sqlite_kind = SqliteLog::Kind::kNone;  // by the name under which it was last found
+  CloseReport close_report = CloseReport::kNone;
   bool close_on_its_way = false;  // a close is being reported, and the next open waits for that
   std::unique_ptr<LocalFile> file;
+
+  // ---- for lists of changes
+  std::unique_ptr<Origin> written_by;  // see Origins::of_writer()
 
   Record record;  // KeptInode (Inodes::keep())
 };

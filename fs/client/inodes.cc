@@ -152,7 +152,7 @@ std::vector<Inode*> Inodes::working() {
 }
 
 void Inodes::lose_data(Inode& inode, ErrorCode cause) {
-  inode.data_lost = true;
+  inode.data_lost = inode.incomplete = true;
   set_fails_sync(inode, true, cause);
 }
 
@@ -193,6 +193,7 @@ void Inodes::keep(Inode& inode) {
   if (inode.data_lost) kept.flags |= KeptInode::kDataLost;
   if (inode.fails_sync) kept.flags |= KeptInode::kFailsSync;
   if (inode.synced) kept.flags |= KeptInode::kSynced;
+  if (inode.close_report != CloseReport::kNone) kept.flags |= KeptInode::kClosed;
   if (kept.flags == 0) return inode.record.erase();
   memory_->put(inode.record, kept);
 }

@@ -37,6 +37,7 @@ void Takeover::restore_inodes() {
     inode.data_lost = (kept.flags & KeptInode::kDataLost) != 0;
     inode.fails_sync = (kept.flags & KeptInode::kFailsSync) != 0;
     inode.synced = (kept.flags & KeptInode::kSynced) != 0;
+    if ((kept.flags & KeptInode::kClosed) != 0) inode.close_report = CloseReport::kInherited;
     parts_.leases.restore(inode, kept);
   }
   for (auto& found : parts_.memory.take<KeptHandle>()) {

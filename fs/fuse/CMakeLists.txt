@@ -12,6 +12,7 @@ cairn_library(fuse
     callers/caller_state.cc
     callers/caller_watch.cc
     callers/command_proofs.cc
+    callers/kernel_origins.cc
     caches/directory_moves.cc
     caches/directory_names.cc
     fuse_server.cc

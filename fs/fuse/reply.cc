@@ -110,6 +110,12 @@ void RequestGate::report_if_open() {
   if (when_open_ && !full()) std::exchange(when_open_, nullptr)();
 }
 
+const Reply* RequestGate::find(RequestId number) const {
+  const auto found =
+      std::find_if(replies_.rbegin(), replies_.rend(), [number](const Reply& one) { return one.number() == number; });
+  return found == replies_.rend() ? nullptr : &*found;
+}
+
 void RequestGate::interrupted(uint64_t number) {
   auto found = std::ranges::find_if(replies_, [=](const Reply& reply) { return reply.what_.number == number; });
   if (found == replies_.end() || !found->wanted()) return;

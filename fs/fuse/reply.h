@@ -50,6 +50,7 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
     fuse_req* request = nullptr;
     uint64_t number = 0;
     int caller = 0;
+    uint32_t uid = kUnknownUser;  // of the caller, as the kernel reports it
     Histogram* seconds = nullptr;
     uint64_t bytes = 0;
     DirectoryMoves* moves = nullptr;  // for a change of names
@@ -67,6 +68,8 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   RequestId number() const { return what_.number; }
   TimePoint started() const { return started_; }
   int caller() const { return what_.caller; }
+  uint32_t uid() const { return what_.uid; }
+  uint32_t opcode() const { return what_.call.opcode; }
   // The caller got ESTALE a moment ago, and repeats its call (stale_callers.h).
   bool tries_again() const;
   // The same for a call that had begun at started(), and that may end at the name with this stand_in_tag(). Thread 0
@@ -156,6 +159,8 @@ class RequestGate {
   }
   // The request that was received last. It must be under way.
   Reply& newest() { return replies_.back(); }
+  // Null if the request was answered. Quick for a new one.
+  const Reply* find(RequestId number) const;
   // Calls `callback` once, when the gate is no longer full.
   void when_open(std::function<void()> callback) { when_open_ = std::move(callback); }
 

@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "common/namespace/snapshot_inodes.h"
+#include "fs/fuse/callers/kernel_origins.h"
 #include "fs/fuse/callers/own_users.h"
 #include "fs/fuse/operation_name.h"
 #include "fs/fuse/tree_ioctl.h"
@@ -163,12 +164,14 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
              .tasks = tasks_,
              .listing_entries_max = listing_entries_max,
              .listed_ahead = Condition(world.executor())},
+      origins_(std::make_shared<KernelOrigins>(world.clock(), gate_, inodes, *activity_)),
       watch_(gate_, callers_, tasks_),
       requests_(world.metrics().gauge("cairn_fuse_requests_waiting", "requests of the kernel in progress")),
       known_(world.metrics().gauge("cairn_fuse_inodes_known", "inodes that the kernel may refer to")),
       tasks_(world.executor(), world.clock()) {
   file_system.set_activity(activity_);
   file_system.set_rate_listener(throttle_);
+  file_system.set_origin_source(origins_);
   gate_.when_given_up([&file_system](RequestId request) { file_system.abandon(request); });
   gate_.when_ended_late([&file_system](RequestId request) { (void)file_system.answering(request); });
 }
@@ -218,6 +221,7 @@ Reply Requests::reply_to(fuse_req* request, const char* name, uint64_t bytes) {
   return Reply({.request = request,
                 .number = head.unique,
                 .caller = caller,
+                .uid = head.uid,
                 .seconds = seconds,
                 .bytes = bytes,
                 .moves = changes_names ? &moves_ : nullptr,

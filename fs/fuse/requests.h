@@ -76,6 +76,7 @@ class Requests {
   const std::shared_ptr<Throttle> throttle_;       // likewise
   fuse_ops::Mount mount_;
   RequestGate gate_;
+  const std::shared_ptr<OriginSource> origins_;  // like `activity_`
   CallerWatch watch_;
   std::array<Histogram*, 64> seconds_{};  // by opcode; created on first use
   Gauge& requests_;

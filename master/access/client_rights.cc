@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/namespace/change_list_limits.h"
 #include "common/namespace/operations.h"
 #include "common/runtime/transport.h"
 
@@ -90,6 +91,13 @@ bool ClientRights::inherits_rights(const ClientRef& client, const Attributes& en
   return entry.type == FileType::kDirectory ? !client->access.rule_of(entry.inode) : entry.nlink < 2;
 }
 
+std::set<InodeId> ClientRights::exported(const Client& client) {
+  std::set<InodeId> tops;
+  for (const auto& [top, rule] : client.access.rules())
+    tops.insert(top);
+  return tops;
+}
+
 void ClientRights::limit(const Client& client, User& user) {
   const std::optional<ActsAs> as = acts_as(client);
   if (!as) {  // the exports map users in different ways
@@ -156,6 +164,31 @@ Task<Result<void>> ClientRights::adopt(ClientRef client, SessionId session, Inod
   co_return Result<void>();
 }
 
+Task<Result<void>> ClientRights::keep_writable(ClientRef client, SessionId session, ClosedFilesOp& op) {
+  if (op.files.size() > kClosedFilesMax) co_return ErrorCode::kInvalid;
+  std::map<InodeId, InodeId> admitted;
+  for (const ClosedFilesOp::File& file : op.files) {
+    if (const auto known = client->admitted.find(file.inode); known != client->admitted.end()) admitted.insert(*known);
+  }
+  auto look = [client, session, admitted = std::move(admitted), op](Machine& machine,
+                                                                    ReadMode mode) -> Result<ClosedFilesOp> {
+    ClosedFilesOp allowed;
+    for (const ClosedFilesOp::File& file : op.files) {
+      const Want want{.inode = file.inode, .need = Need::kWrite};
+      Result<Found> found = find_wanted(machine, mode, client->access, session, want);
+      if (found.failed_with(ErrorCode::kStale)) continue;
+      if (!found) return found.error();
+      if (!found->begins && !found->placed && admitted.contains(file.inode)) found->begins = admitted.at(file.inode);
+      if (judge(client->access, want, *found)) allowed.files.push_back(file);
+    }
+    return allowed;
+  };
+  Result<ClosedFilesOp> allowed = co_await core_.read(std::move(look));
+  if (!allowed) co_return allowed.error();
+  op = std::move(*allowed);
+  co_return Result<void>();
+}
+
 Task<Result<void>> ClientRights::adapt(ClientRef client, MutateRequest& request, std::map<size_t, Error>& refused) {
   if (std::holds_alternative<GrantInodesOp>(request.op) && !acts_as(*client))
     co_return Error(ErrorCode::kNotSupported, "the masters assign the owners of this client's new files");
@@ -190,7 +223,10 @@ Task<Result<void>> ClientRights::adapt(ClientRef client, MutateRequest& request,
     if (!seen) co_return seen.error();
     std::erase_if(times->items, [&](const SetAccessTimesOp::Item& item) { return !seen->contains(item.inode); });
   }
-  co_return Result<void>();
+  Result<void> done;
+  if (auto* closed = std::get_if<ClosedFilesOp>(&request.op))
+    done = co_await keep_writable(client, request.session, *closed);
+  co_return done;
 }
 
 Task<Result<JudgedJournal>> ClientRights::allow_journal(ClientRef client, SessionId session, JournalOp journal) {

@@ -52,6 +52,8 @@ class ClientRights {
   // exclusive lease with the directory: the mount takes that lease as permission for local changes. `client` may be
   // null.
   static bool inherits_rights(const ClientRef& client, const Attributes& entry);
+  // The top directories of its exports.
+  static std::set<InodeId> exported(const Client& client);
   // Maps the user of a command as the client's exports require.
   static void limit(const Client& client, User& user);
 
@@ -74,6 +76,8 @@ class ClientRights {
   // Sets the owner, group and mode that the export of `inode` requires.
   template <class Op>
   Task<Result<void>> adopt(ClientRef client, SessionId session, InodeId inode, Op& op);
+  // Removes the files that the client may not write.
+  Task<Result<void>> keep_writable(ClientRef client, SessionId session, ClosedFilesOp& op);
   // See judge_journal().
   Task<Result<JudgedJournal>> allow_journal(ClientRef client, SessionId session, JournalOp journal);
   Task<Result<void>> judge_all(ClientRef client, SessionId session, std::vector<Want> wants);

@@ -42,6 +42,7 @@ bool well_formed(std::string_view key) {
     case keys::Kind::kFill:
     case keys::Kind::kPlace:
     case keys::Kind::kAmount:
+    case keys::Kind::kChangeList:
       return key.size() == 1 + kId;
     case keys::Kind::kInode:
     case keys::Kind::kServerChunk:
@@ -52,6 +53,7 @@ bool well_formed(std::string_view key) {
     case keys::Kind::kSessionLocks:
     case keys::Kind::kCloneLink:
     case keys::Kind::kEvent:
+    case keys::Kind::kChange:
     case keys::Kind::kTrash:
     case keys::Kind::kTrashPlace:
     case keys::Kind::kAccount:
@@ -109,6 +111,7 @@ void correct_tree_totals(const TreeCounters& counted, TreeCounters& recorded, st
   correct("accounts to count", recorded.counting, counted.counting);
   correct("directories with a trash", recorded.trash_trees, counted.trash_trees);
   correct("directories with a rate limit", recorded.rated_trees, counted.rated_trees);
+  correct("lists of changes", recorded.change_lists, counted.change_lists);
   correct("trees with quotas", recorded.limited_trees, counted.limited_trees);
   correct("users and groups with quotas", recorded.limited_owners, counted.limited_owners);
   correct("entries of the trash", recorded.trash_entries, counted.trash_entries);

@@ -37,6 +37,8 @@ void SnapshotCheck::gather(keys::Kind kind, std::string_view key, std::string_vi
   if (kind == keys::Kind::kSnapshot) add(objects_.tables.snapshots);
   if (kind == keys::Kind::kBlock) add(objects_.tables.blocks);
   if (kind == keys::Kind::kCloneLink) ++totals_.clone_links;
+  if (ChangeList list; kind == keys::Kind::kChangeList && findings_.read(key, value, list) && list.on)
+    ++totals_.change_lists;
   if (kind != keys::Kind::kVersionList) return;
   const SnapshotRecord* snapshot = snapshot_with(keys::first_id(key));  // snapshots have lower keys
   if (snapshot && snapshot->deleting) passing_.insert(mixed(key.substr(kListPrefixBytes)));

@@ -17,17 +17,20 @@ MasterCore::MasterCore(World& world, Machine& machine, ReplicatedLog& log)
     : world_(world),
       machine_(machine),
       log_(log),
+      applied_(world.executor()),
       pools_{.read = world.make_pool("read", kReadThreads),
              .background = world.make_pool("background", 1),
              .compare = world.make_pool("compare", MasterPools::kCompareThreads),
              .backups = world.make_pool("dump", kBackupThreads),
-             .exports = world.make_pool("export", 1)} {
+             .exports = world.make_pool("export", 1),
+             .changes = world.make_pool("changes", 1)} {
   pools_.read->wait_for_disk(world.clock(), "of the metadata");
 }
 
 Task<void> MasterCore::wait_for_pools() {
   TaskGroup pauses(world_.executor(), world_.clock());
-  for (const auto* pool : {&pools_.read, &pools_.background, &pools_.compare, &pools_.backups, &pools_.exports}) {
+  for (const auto* pool :
+       {&pools_.read, &pools_.background, &pools_.compare, &pools_.backups, &pools_.exports, &pools_.changes}) {
     while ((*pool)->pending() > 0)
       (void)co_await pauses.sleep_for(kPoolsPause);
   }
@@ -67,6 +70,7 @@ Task<Result<ReplyBody>> MasterCore::propose(Command command, bool may_use_reserv
   Result<Committed> committed = co_await log_.propose(std::move(proposal));
   wait.end(WaitKind::kLog);
   if (!committed) co_return committed.error();
+  applied_.notify_all();
   auto* reply = static_cast<MachineReply*>(committed->reply.get());
   CHECK(reply);
   co_return std::move(reply->reply);

@@ -10,6 +10,7 @@
 
 #include "common/base/result.h"
 #include "common/runtime/blocking_pool.h"
+#include "common/runtime/sync.h"
 #include "common/runtime/world.h"
 #include "master/consensus/engine.h"
 #include "master/namespace/machine.h"
@@ -40,6 +41,7 @@ enum class Ability : uint8_t {
   kKeptSettings = 12,  // KeepRemovedSettings
   kMirrorFields = 12,  // the changes and fields of mirrors that need CounterRecord::needs_level_12
   kLocks = 12,         // locked snapshots
+  kChangeLists = 12,   // lists of changes
 };
 
 // kNotSupported. Names the first version with the ability.
@@ -55,6 +57,7 @@ struct MasterPools {
   std::unique_ptr<BlockingPool> compare;     // separate, so that repair never waits for a comparison
   std::unique_ptr<BlockingPool> backups;
   std::unique_ptr<BlockingPool> exports;
+  std::unique_ptr<BlockingPool> changes;  // for all readers of lists of changes
 };
 
 class MasterCore {
@@ -94,6 +97,9 @@ class MasterCore {
     return pools_.read->run([machine = &machine_, ask = std::move(ask)]() mutable { return ask(*machine); });
   }
 
+  // Notified when a command of propose() has been applied.
+  Condition& applied() { return applied_; }
+
   const MasterPools& pools() { return pools_; }
   // Waits until the pools have no work. Destroyed tasks may have left some, which still reads the Machine.
   Task<void> wait_for_pools();
@@ -124,6 +130,7 @@ class MasterCore {
   ReplicatedLog& log_;
   bool serving_ = false;
   std::string damage_;
+  Condition applied_;
   const MasterPools pools_;
 };
 

@@ -6,6 +6,26 @@
 #include "master/namespace/records.h"
 
 namespace cairn {
+namespace {
+
+// The capability keys are secret, and a restored cluster creates its own.
+Result<std::string> without_keys(std::string_view value) {
+  ClusterRecord cluster;
+  if (const Result<void> read = decode(value, cluster); !read) return read.error();
+  cluster.keys.clear();
+  return encode(cluster);
+}
+
+// A log may be applied to the dump, so the list must not count records that the dump lacks.
+Result<std::string> without_records(std::string_view value) {
+  ChangeList list;
+  if (const Result<void> read = decode(value, list); !read) return read.error();
+  list.first = list.next;
+  list.bytes = 0;
+  return encode(list);
+}
+
+}  // namespace
 
 DumpMaker::DumpMaker(std::unique_ptr<KvIterator> records, std::string program, int64_t wall_ns, bool locks)
     : records_(std::move(records)), program_(std::move(program)), wall_ns_(wall_ns), locks_(locks) {}
@@ -63,19 +83,22 @@ Result<std::string> DumpMaker::header() {
 
 Result<std::string> DumpMaker::page() {
   for (; records_->valid() && !writer_.page_full(); records_->next()) {
+    // Records of changes may take gigabytes, and a recovery leaves a gap in each list anyway.
+    if (static_cast<keys::Kind>(records_->key().front()) == keys::Kind::kChange) {
+      records_->seek(keys::change(InodeId{UINT64_MAX}, UINT64_MAX) + '\0');
+      if (!records_->valid()) break;
+    }
     const auto kind = static_cast<keys::Kind>(records_->key().front());
     // A restored cluster starts without file locks.
     if (!locks_ && (kind == keys::Kind::kLocks || kind == keys::Kind::kSessionLocks)) continue;
-    if (records_->key() != keys::cluster()) {
+    if (kind != keys::Kind::kChangeList && records_->key() != keys::cluster()) {
       writer_.add(records_->key(), records_->value());
       continue;
     }
-    // Omit the capability keys: they are secret, and a restored cluster creates its own.
-    ClusterRecord cluster;
-    Result<void> read = decode(records_->value(), cluster);
-    if (!read) return read.error();
-    cluster.keys.clear();
-    writer_.add(records_->key(), encode(cluster));
+    const Result<std::string> value =
+        kind == keys::Kind::kChangeList ? without_records(records_->value()) : without_keys(records_->value());
+    if (!value) return value.error();
+    writer_.add(records_->key(), *value);
   }
   if (Result<void> intact = records_->status(); !intact) return intact.error();
   if (!records_->valid()) state_ = State::kEnd;

@@ -85,6 +85,13 @@ std::string snapshot_words(const SnapshotOp& op) {
   return fmt::format("{}{} the snapshot {} of", verb, lock, op.name);
 }
 
+std::string list_words(const SetChangeListOp& op) {
+  if (!op.on) return "turned off the list of changes of";
+  const std::string keep = op.keep_ms == 0 ? "" : ", with --keep " + duration_text(op.keep_ms);
+  const std::string max = op.max_bytes == 0 ? "" : ", with --max " + human_bytes(op.max_bytes);
+  return fmt::format("turned on{}{}{} the list of changes of", keep, max, keep.empty() && max.empty() ? "" : ",");
+}
+
 // Empty for the changes of each round.
 std::string mirror_words(const MirrorOp& op) {
   if (op.stores_keep) return op.lock_ms == 0 ? "set --keep of the mirror" : "set --keep and --lock of the mirror";
@@ -136,6 +143,8 @@ std::optional<TreeAction> tree_action_of(const MetaOp& op) {
                       create->directory};
   if (const auto* tree = std::get_if<SetTreeOp>(&op); tree && tree->user.admin)
     return TreeAction{tree->user.uid, settings_words(*tree), tree->directory};
+  if (const auto* list = std::get_if<SetChangeListOp>(&op); list && list->user.admin)
+    return TreeAction{list->user.uid, list_words(*list), list->directory};
   if (const auto* mirror = std::get_if<MirrorOp>(&op); mirror && !mirror_words(*mirror).empty())
     return TreeAction{mirror->user.uid, mirror_words(*mirror), mirror->directory};
   const auto* snapshot = std::get_if<SnapshotOp>(&op);

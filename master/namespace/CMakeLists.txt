@@ -4,6 +4,11 @@ cairn_library(master_namespace
     trees/accounts.cc
     census/census.cc
     census/census_records.cc
+    changes/change_batch.cc
+    changes/change_lists.cc
+    changes/change_record.cc
+    changes/noted_changes.cc
+    changes/record_draft.cc
     chunk_lists.cc
     chunk_table.cc
     trees/claims.cc
@@ -27,6 +32,7 @@ cairn_library(master_namespace
     ops/clone.cc
     ops/access_times.cc
     ops/adopt_parts.cc
+    ops/change_list.cc
     ops/claim.cc
     ops/clone_tree.cc
     ops/cluster.cc

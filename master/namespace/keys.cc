@@ -113,6 +113,12 @@ std::string work(uint64_t number) {
 std::string event(uint64_t term, uint64_t number) {
   return pair(Kind::kEvent, term, number);
 }
+std::string change_list(InodeId directory) {
+  return prefix(Kind::kChangeList, directory.value);
+}
+std::string change(InodeId directory, uint64_t number) {
+  return pair(Kind::kChange, directory.value, number);
+}
 
 std::string locks(InodeId inode) {
   return prefix(Kind::kLocks, inode.value);
@@ -235,6 +241,8 @@ bool is_looked_up(std::string_view key) {
     case Kind::kAmount:
     case Kind::kEvent:
     case Kind::kAccount:
+    case Kind::kChangeList:
+    case Kind::kChange:
       return false;
     default:
       return true;

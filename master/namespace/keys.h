@@ -52,6 +52,8 @@ enum class Kind : char {
   kAmount = 'Q',         // Spread::packed()
   kEvent = 'E',          // term, number
   kAccount = 'u',        // AccountKind as u64, number
+  kChangeList = 'L',     // directory
+  kChange = 'C',         // directory, number
 };
 
 std::string cluster();
@@ -93,6 +95,8 @@ std::string trash(uint64_t due_ms, InodeId inode);
 std::string trash_age(uint64_t removed_index, bool directory, InodeId inode);  // directories after their files
 std::string trash_place(InodeId directory, InodeId inode);
 std::string account(AccountId account);
+std::string change_list(InodeId directory);
+std::string change(InodeId directory, uint64_t number);
 
 // The prefix of all records of a kind, or of those whose first id is this one.
 std::string prefix(Kind kind);

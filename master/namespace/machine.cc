@@ -59,7 +59,7 @@ Result<std::vector<Reply>> Machine::apply(const LogEntry& entry) {
 Result<void> Machine::Impl::load() {
   for (keys::Kind kind : {keys::Kind::kCluster, keys::Kind::kCounters, keys::Kind::kSession, keys::Kind::kServer,
                           keys::Kind::kLocks, keys::Kind::kTree, keys::Kind::kSnapshot, keys::Kind::kAccount,
-                          keys::Kind::kBlock, keys::Kind::kPlace, keys::Kind::kAmount}) {
+                          keys::Kind::kBlock, keys::Kind::kPlace, keys::Kind::kAmount, keys::Kind::kChangeList}) {
     Result<void> decoded;
     const std::string prefix = keys::prefix(kind);
     Result<void> read = scan_store(store, prefix, prefix, [&](std::string_view key, std::string_view value) {
@@ -115,6 +115,8 @@ Result<void> Machine::Impl::update_tables(std::string_view key, const std::optio
       return update_table(tables.trees.accounts, keys::account_of(key), value);
     case keys::Kind::kBlock:
       return update_table(tables.trees.blocks, keys::first_id(key), value);
+    case keys::Kind::kChangeList:
+      return update_table(tables.trees.change_lists, InodeId{keys::first_id(key)}, value);
     case keys::Kind::kPlace:
       return update_table(tables.census.places, ServerId{keys::first_id(key)}, value);
     case keys::Kind::kAmount:
@@ -169,6 +171,7 @@ static bool is_of_files(std::string_view key) {
     case keys::Kind::kServer:
     case keys::Kind::kTree:
     case keys::Kind::kAccount:
+    case keys::Kind::kChangeList:
       return true;
     default:
       return false;

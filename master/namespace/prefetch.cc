@@ -5,6 +5,7 @@
 #include "common/base/units.h"
 #include "common/namespace/operations.h"
 #include "common/namespace/posix_acl.h"
+#include "master/namespace/changes/record_draft.h"
 #include "master/namespace/machine_impl.h"
 #include "master/namespace/tree.h"
 
@@ -78,9 +79,37 @@ void touch_more(const RecordReader& reader, const CloneRangeOp& op) {
   }
 }
 
+// A list of changes stores the names and permissions of all directories above a change.
+void touch_way(const RecordReader& reader, InodeId directory, std::set<InodeId>& seen) {
+  reader.each_above(directory, [&](InodeId above) {
+    const std::optional<InodeRecord> inode = above && seen.insert(above).second ? reader.inode(above) : std::nullopt;
+    if (inode) listed_directory(reader, *inode);
+    return inode.has_value();
+  });
+}
+
+void touch_listed_inode(const RecordReader& reader, InodeId id, const Origin& origin, std::set<InodeId>& seen) {
+  const std::optional<InodeRecord> inode = reader.inode(id);
+  if (origin.directory) reader.dentry(origin.directory, origin.name);
+  if (inode) touch_way(reader, inode->attributes.type == FileType::kDirectory ? id : inode->parent, seen);
+}
+
+void touch_for_lists(const RecordReader& reader, const MetaOp& op, const Description& what, const Origin& origin,
+                     std::set<InodeId>& seen) {
+  for (const NameUse& name : what.names)
+    touch_way(reader, name.directory, seen);
+  if (what.names.empty() && !what.inodes.empty() && what.inodes[0].recall)
+    touch_listed_inode(reader, what.inodes[0].inode, origin, seen);
+  if (const auto* closed = std::get_if<ClosedFilesOp>(&op)) {
+    for (const ClosedFilesOp::File& file : closed->files)
+      touch_listed_inode(reader, file.inode, file.origin, seen);
+  }
+}
+
 // `seen`: directories whose ancestors have been read.
-void touch_op(const RecordReader& reader, const MetaOp& op, std::set<InodeId>& seen) {
+void touch_op(const RecordReader& reader, const MetaOp& op, const Origin& origin, std::set<InodeId>& seen) {
   const Description what = describe(op);
+  if (reader.counters().trees.change_lists > 0) touch_for_lists(reader, op, what, origin, seen);
   for (const NameUse& name : what.names) {
     touch_name(reader, name);
     // The way up to the root: a directory must not move into itself, and trees pass their settings down.
@@ -97,9 +126,9 @@ void touch_op(const RecordReader& reader, const MetaOp& op, std::set<InodeId>& s
 void touch_command(const RecordReader& reader, const SessionMutation& m) {
   const auto* journal = std::get_if<JournalOp>(&m.op);
   std::set<InodeId> seen;
-  if (!journal) return touch_op(reader, m.op, seen);
+  if (!journal) return touch_op(reader, m.op, m.origin, seen);
   for (const JournalEntry& entry : journal->entries)
-    touch_op(reader, entry.op, seen);
+    touch_op(reader, entry.op, entry.origin, seen);
 }
 void touch_command(const RecordReader& reader, const UnshareChunk& c) {
   reader.inode(c.inode);

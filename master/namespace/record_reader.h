@@ -31,7 +31,11 @@ class RecordReader {
   using VisitRef = std::function<bool(uint64_t index, const ChunkRef& ref)>;
 
   explicit RecordReader(const TreeTables& tables)
-      : trees(tables.trees), snapshots(tables.snapshots), accounts(tables.accounts), blocks(tables.blocks) {}
+      : trees(tables.trees),
+        snapshots(tables.snapshots),
+        accounts(tables.accounts),
+        blocks(tables.blocks),
+        change_lists(tables.change_lists) {}
   RecordReader(const RecordReader&) = delete;
   RecordReader& operator=(const RecordReader&) = delete;
   virtual ~RecordReader() = default;
@@ -84,6 +88,7 @@ class RecordReader {
   Table<uint64_t, SnapshotRecord> snapshots;  // by slot
   Table<AccountId, AccountRecord> accounts;
   Table<uint64_t, BlockRecord> blocks;
+  Table<InodeId, ChangeList> change_lists;
   // Answers that history.h and accounts.h have found on their way up to the root, by directory.
   mutable std::unordered_map<InodeId, Spans> known_spans;
   mutable std::unordered_map<InodeId, std::vector<InodeId>> known_trees;

@@ -113,6 +113,7 @@ void Transaction::finish() {
   write(snapshots, keys::snapshot);
   write(accounts, keys::account);
   write(blocks, keys::block);
+  write(change_lists, keys::change_list);
   write(places, keys::place);
   write(amounts, keys::amount);
   put(keys::counters(), encode(counters_));
@@ -137,6 +138,7 @@ void Transaction::savepoint() {
   snapshots.savepoint();
   accounts.savepoint();
   blocks.savepoint();
+  change_lists.savepoint();
   places.savepoint();
   amounts.savepoint();
   growth.clear();
@@ -158,6 +160,7 @@ void Transaction::rollback() {
   snapshots.rollback();
   accounts.rollback();
   blocks.rollback();
+  change_lists.rollback();
   places.rollback();
   amounts.rollback();
   growth.clear();

@@ -61,6 +61,8 @@ class Loader {
         return {};  // a restored cluster starts without locks
       case keys::Kind::kEvent:
         return {};  // the events after the dump are lost, and the list must not have a gap
+      case keys::Kind::kChange:
+        return {};  // see restart_lists()
       case keys::Kind::kCounters:
         return take_counters(value);
       case keys::Kind::kTrash:

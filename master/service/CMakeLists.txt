@@ -2,6 +2,7 @@
 cairn_library(master_service
   SOURCES
     certificate_watch.cc
+    change_service.cc
     closed_orphans.cc
     cluster_metrics.cc
     control_locks.cc
@@ -32,4 +33,4 @@ cairn_library(master_service
     warning_watch.cc
   DEPS cairn::master_core cairn::master_chunks cairn::master_sessions cairn::master_access cairn::master_trees cairn::locks cairn::master_namespace cairn::master_leases
        cairn::master_placement cairn::master_consensus cairn::kv cairn::rpc cairn::dump cairn::proto cairn::http cairn::tls cairn::runtime
-       cairn::master_claims cairn::master_rates cairn::master_events cairn::examine cairn::base)
+       cairn::master_changes cairn::master_claims cairn::master_rates cairn::master_events cairn::examine cairn::base)

@@ -22,7 +22,7 @@ struct Leadership::Leader {
         trees(core, kept, sessions, chunks, settings.snapshot_lock_max),
         rights(core, kept.leases, kept.open_files),
         events(core, [this] { return chunks.overview().servers(); }),
-        meta(core, kept, sessions, chunks, trees, rights, events, settings.inodes_max),
+        meta(core, kept, sessions, chunks, trees, rights, events, settings.inodes_max, settings.change_lists_bytes),
         certificates(core, sessions, *owner.server_, settings.certificate_warning),
         warnings(core, chunks.overview(), sessions, trees, settings.inodes_max),
         control(core, chunks, kept, sessions, trees, rights, certificates, warnings, settings.program),

@@ -33,6 +33,7 @@ struct MasterSettings {
   Duration certificate_warning = std::chrono::days(30);  // before a certificate ends
   Duration snapshot_lock_max{};                          // 0: snapshots cannot be locked
   uint64_t inodes_max = uint64_t{1} << 40;  // in practice, the masters' disks are the limit
+  uint64_t change_lists_bytes = 4ull << 30;  // of all lists of changes together
   uint64_t leases_max = 10'000'000;         // shared ones, of all mounts together
   uint64_t log_reserve_bytes = 256ull << 20;
   uint64_t checkpoint_log_bytes = 64ull << 20;  // the most that must be applied again after a reboot

@@ -23,7 +23,7 @@ constexpr uint32_t kEntriesWithChunksMax = 1000;
 }  // namespace
 
 MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Trees& trees,
-                         ClientRights& rights, Events& events, uint64_t inodes_max)
+                         ClientRights& rights, Events& events, uint64_t inodes_max, uint64_t change_lists_bytes)
     : core_(core),
       rights_(rights),
       events_(events),
@@ -46,6 +46,7 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       mutations_(core, kept, sessions, chunks, trees, removals_, objects_, leases_, decisions_),
       journals_(core, kept, sessions, chunks, removals_),
       repairs_(core, kept, objects_),
+      changes_(core, sessions, rights, change_lists_bytes),
       closed_(core.world().executor()) {
   sessions_.on_stalled([this] { chunks_.excuse_silence(); });
   recalls_.on_released([this](SessionId session, const auto& chunks) { chunks_.released(session, chunks); });
@@ -117,6 +118,8 @@ void MetaService::add_handlers(MethodTable& methods) {
   add(methods, &MetaService::list_trash);
   add(methods, &MetaService::accounts);
   add(methods, &MetaService::report_activity);
+  add<ChangeListsRequest>(methods, [this](auto ask, auto rpc) { return changes_.describe(ask, *rpc.connection); });
+  add<ReadChangesRequest>(methods, [this](auto ask, auto rpc) { return changes_.read(ask, std::move(rpc)); });
 }
 
 // ---------------------------------------------------------------- sessions
@@ -228,6 +231,7 @@ void explain(std::vector<MutationReply::Refusal>& refusals, const std::map<size_
 }  // namespace
 
 Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcRequest rpc) {
+  changes_.complete(request, *rpc.connection);
   Result<ExportMoves::Effects> moved = ExportMoves::Effects();
   if (moves_.may_concern(request.op))
     moved = co_await moves_.prepare(request.session, std::get<RenameOp>(request.op), rpc.deadline);

@@ -1,4 +1,4 @@
-// MetaService: requests of clients (methods 1 to 32), and metadata repairs. Checks the session and the client's rights,
+// MetaService: requests of clients (methods 1 to 39), and metadata repairs. Checks the session and the client's rights,
 // reads the state, and adds leases to the answers.
 //
 // Loop thread only. Lives for one term.
@@ -14,6 +14,7 @@
 #include "master/core/core.h"
 #include "master/core/method_table.h"
 #include "master/events/events.h"
+#include "master/service/change_service.h"
 #include "master/service/export_control.h"
 #include "master/service/export_moves.h"
 #include "master/service/journals.h"
@@ -30,9 +31,9 @@ namespace cairn {
 
 class MetaService {
  public:
-  // `inodes_max`: see MetaDecisions.
+  // `inodes_max`: see MetaDecisions. `change_lists_bytes`: the limit for all lists of changes together.
   MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Trees& trees,
-              ClientRights& rights, Events& events, uint64_t inodes_max);
+              ClientRights& rights, Events& events, uint64_t inodes_max, uint64_t change_lists_bytes);
   void add_handlers(MethodTable& methods);
 
  private:
@@ -132,6 +133,7 @@ class MetaService {
   MetaMutations mutations_;
   Journals journals_;
   MetaRepairs repairs_;
+  ChangeService changes_;
   std::multiset<std::pair<SessionId, InodeId>> closing_;  // unlinked files that these sessions are closing
   Condition closed_;
 };

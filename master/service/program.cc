@@ -87,6 +87,8 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.section("limits", "Limits of the cluster. Use the same values on all masters.");
   scheme.integer("limits.inodes", &s.inodes_max, {.min = 1, .max = int64_t{1} << 40},
                  "Maximum number of inodes (files, directories, links and others). Creating more fails with ENOSPC.");
+  scheme.size("limits.change_lists", &s.master.change_lists_bytes, {},
+              "Space for all lists of changes together: the sum of their --max. Existing lists keep their size.");
   scheme.section("snapshots", "Locked snapshots. Use the same value on all masters.");
   scheme.duration("snapshots.lock_max", &s.master.snapshot_lock_max, {.max = std::chrono::hours(24 * 3650)},
                   "Longest lock that administrators can set, such as 90d; 0: none. Existing locks keep their end.");

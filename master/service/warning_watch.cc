@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/proto/warnings.h"
+#include "master/changes/list_status.h"
 #include "master/rates/rate_limits.h"
 #include "master/service/disk_warnings.h"
 
@@ -41,6 +42,8 @@ Task<std::vector<MirrorStatus>> WarningWatch::read_trees() {
   for (const MirrorStatus& mirror : *mirrors) {
     if (!mirror.trouble.empty()) found.push_back(make_warning(WarningCode::kMirrorTrouble, mirror.trouble));
   }
+  const std::vector<Warning> of_lists = co_await change_list_warnings(&core_);
+  found.insert(found.end(), of_lists.begin(), of_lists.end());
   of_trees_ = std::move(found);
   co_return std::move(*mirrors);
 }

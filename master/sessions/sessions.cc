@@ -112,6 +112,7 @@ void Sessions::forget(SessionId session, bool by_itself) {
   ordered_.erase(session);
   older_mounts_.erase(session);
   ignoring_rates_.erase(session);
+  without_origins_.erase(session);
   unaware_.erase(session);
   restarts_.forget(session);
   activity_.forget(session);
@@ -267,6 +268,7 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
   ordered_[reply->session] = request.takes_orders;
   if (!request.reads_parts && may_hold(reply->session)) older_mounts_.insert(reply->session);
   if (!request.limits_rates) ignoring_rates_.insert(reply->session);
+  if (!request.sends_origins) without_origins_.insert(reply->session);
   kept_.nearness.set_session(reply->session, request.place);
   reply->term = core_.term();
   reply->duration_ms = kept_.recalls.grant_time(reply->session);
@@ -312,6 +314,8 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   } else {
     ignoring_rates_.insert(request.session);
   }
+  without_origins_.erase(request.session);
+  if (!request.sends_origins) without_origins_.insert(request.session);
   // A dead process cannot cancel its waits for locks, which would look like parts of deadlocks. The new one asks again.
   if (request.restarts.count > restarts_.of(request.session).count) kept_.locks.session_ended(request.session);
   restarts_.hear(request.session, std::move(request.restarts));

@@ -117,6 +117,8 @@ class Sessions {
   std::string older_mount() const;
   // Sessions that have contacted this leader, and do not enforce rate limits.
   const std::set<SessionId>& ignoring_rates() const { return ignoring_rates_; }
+  // Likewise those that send no Origin for lists of changes.
+  const std::set<SessionId>& without_origins() const { return without_origins_; }
   // Its journals can be logged: every master of the group can apply them.
   bool takes_journals(SessionId session) const;
   // Like all_reclaimed(), but only for sessions that keep a journal, which may have changed names without asking.
@@ -152,6 +154,7 @@ class Sessions {
   std::unordered_map<SessionId, bool> ordered_;      // takes_orders()
   std::set<SessionId> older_mounts_;                 // have not said that they read parts
   std::set<SessionId> ignoring_rates_;
+  std::set<SessionId> without_origins_;
   std::set<std::pair<SessionId, InodeId>> writing_;  // HeldLease::writing; handled when all sessions have reported
   Condition reclaimed_;
   struct Renewal {

@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "common/base/units.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "master/namespace/changes/change_lists.h"
 
 namespace cairn {
 
@@ -41,7 +42,11 @@ Task<bool> Tending::step() {
   if (recall_deleted_ && sessions_.all_reclaimed() && now >= recalled_at_ + kRecallDeletedPause)
     co_await recall_deleted();
   const uint64_t trash_bytes = trash_to_purge(trees);
-  if (trash_bytes == 0 && !needs_tending(trees, core_.log_time_ms())) co_return false;
+  const auto has_expired = [this](const RecordReader& records) -> Result<bool> {
+    return has_expired_records(records, core_.log_time_ms());
+  };
+  const bool expires = core_.machine().read(ReadMode::kMemoryOnly, has_expired).value_or(false);
+  if (trash_bytes == 0 && !expires && !needs_tending(trees, core_.log_time_ms())) co_return false;
   Result<ReplyBody> done = co_await core_.propose(TendTrees{trash_bytes}, true);
   if (trash_bytes > 0 && core_.machine().counters().trees.trash_entries == trees.trash_entries)
     trash_goal_bytes_ = UINT64_MAX;  // nothing can be purged

@@ -23,6 +23,10 @@ TreeNeeds needs_of(const ClaimOp& /*op*/, bool /*freezes*/) {
   return {.masters = TreeNeeds::Masters::kIndexedTrees};
 }
 
+TreeNeeds needs_of(const SetChangeListOp& /*op*/, bool /*freezes*/) {
+  return {.masters = TreeNeeds::Masters::kChangeLists};
+}
+
 TreeNeeds needs_of(const SnapshotOp& op, bool freezes) {
   using enum TreeNeeds::Gate;
   return {.gate = freezes ? kFreezeTree : kEnter, .tree = op.directory, .changes_snapshots = true};

@@ -12,7 +12,7 @@ namespace cairn {
 
 struct TreeNeeds {
   // The Ability without which the operation is refused. Each includes the previous ones.
-  enum class Masters : uint8_t { kTrees, kIndexedTrees, kMirrorFields };
+  enum class Masters : uint8_t { kTrees, kIndexedTrees, kMirrorFields, kChangeLists };
   // How the operation passes the SnapshotGate. All except kSkip need the complete name index.
   enum class Gate : uint8_t {
     kSkip,

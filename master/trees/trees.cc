@@ -173,9 +173,11 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
   Result<void> done = co_await begin_using();
   if (done) done = co_await upgrade();
   if (done && needs.upgrades_trash) done = co_await upgrade_trash();
-  if (done && SnapshotLocks::asks_for_lock(op)) done = co_await upgrade_to_level_12();
+  const bool needs_lists = needs.masters == TreeNeeds::Masters::kChangeLists;
+  if (done && (needs_lists || SnapshotLocks::asks_for_lock(op))) done = co_await upgrade_to_level_12();
   if (done) done = locks_.limit(op);
   if (!done) co_return done;
+  if (needs_lists && !core_.machine().counters().needs_level_12) co_return missing_ability(Ability::kChangeLists);
   if (needs.masters >= TreeNeeds::Masters::kIndexedTrees && !core_.machine().counters().trees.upgraded)
     co_return missing_ability(Ability::kIndexedTrees);
   if (auto* mirror = std::get_if<MirrorOp>(&op)) {

@@ -15,7 +15,7 @@ cairn_fuzzer(cache_disk_fuzz SOURCES cache_disk_fuzz.cc CORPUS corpus/cache_disk
 cairn_fuzzer(user_input_fuzz
   SOURCES user_input_fuzz.cc ${PROJECT_SOURCE_DIR}/fs/admin/setup/join_token.cc ${PROJECT_SOURCE_DIR}/fs/cli/mount_words.cc
     ${PROJECT_SOURCE_DIR}/fs/admin/doctor/secrets.cc ${PROJECT_SOURCE_DIR}/fs/admin/files/goal_text.cc
-    ${PROJECT_SOURCE_DIR}/fs/admin/mirror/unit_options.cc
+    ${PROJECT_SOURCE_DIR}/fs/admin/mirror/unit_options.cc ${PROJECT_SOURCE_DIR}/fs/admin/changes/position_file.cc
   CORPUS corpus/user_input
   DEPS cairn::history cairn::mount cairn::master_access cairn::dump cairn::http cairn::tls cairn::typed_values)
 cairn_fuzzer(stream_fuzz SOURCES stream_fuzz.cc CORPUS corpus/stream DEPS cairn::mirror_stream cairn::sim_world)

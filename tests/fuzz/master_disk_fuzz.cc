@@ -13,6 +13,7 @@
 #include "master/consensus/raft_message.h"
 #include "master/core/command_codec.h"
 #include "master/events/event_list.h"
+#include "master/namespace/changes/change_record.h"
 #include "master/namespace/records.h"
 #include "master/namespace/reply_codec.h"
 #include "master/proto/log_entry.h"
@@ -35,6 +36,8 @@ void record(std::string_view bytes) {
 void counters_and_trees(std::string_view bytes) {
   record<CounterRecord>(bytes);
   record<InodeLocks>(bytes);
+  record<ChangeRecord>(bytes);
+  (void)times_of_record(bytes);
   if (ClusterEvent once, twice; decode_event(bytes, once))
     CHECK(decode_event(encode_event(once), twice) && twice == once);
 #define CAIRN_READ(type) record<type>(bytes);

@@ -14,6 +14,7 @@
 #include "common/http/http_request.h"
 #include "common/runtime/transport.h"
 #include "common/tls/certificate.h"
+#include "fs/admin/changes/position_file.h"
 #include "fs/admin/doctor/secrets.h"
 #include "fs/admin/files/goal_text.h"
 #include "fs/admin/mirror/unit_options.h"
@@ -52,7 +53,10 @@ void dump(std::string_view bytes) {
   (void)read_dump(source, [](std::string_view, std::string_view) { return Result<void>(); });
 }
 
+// Positions share this reader, so that the first bytes in the corpus keep their meaning.
 void token(std::string_view text) {
+  if (const std::optional<ChangePosition> position = parse_position(text))
+    CHECK(parse_position(position_text(*position)) == position);
   Result<JoinToken> once = decode_token(text);
   if (!once) return;
   Result<JoinToken> twice = decode_token(encode_token(*once));

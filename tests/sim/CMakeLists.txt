@@ -2,6 +2,7 @@
 cairn_library(random_workload
   SOURCES
     border_crossings.cc
+    change_follower.cc
     clone_user.cc
     cold_user.cc
     damaged_block.cc
@@ -34,12 +35,13 @@ cairn_library(random_workload
     workload_names.cc
     workload_ops.cc
     workload_run.cc
-  DEPS cairn::client cairn::master_check cairn::sim_cluster cairn::sim_kernel)
+  DEPS cairn::client cairn::listed_tree cairn::master_check cairn::sim_cluster cairn::sim_kernel)
 
 cairn_test(sim_test
   SOURCES
     access_times_test.cc
     alternating_writers_test.cc
+    change_readers_test.cc
     claims_test.cc
     clone_test.cc
     coded_conversion_test.cc
@@ -135,6 +137,10 @@ cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LON
 cairn_seeds_test(sim_handed_over_name_seed PROGRAM cairn_sim SEED 50005583 COUNT 1 ARGS --names)
 # Snapshots, clones, trash and quotas.
 cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 30 LONG 70 ARGS --trees)
+# Lists of changes: a reader follows the tree; and the whole list is compared with the tree after all kinds of faults.
+cairn_seeds_test(sim_changes_trees_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --trees --changes)
+cairn_seeds_test(sim_changes_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 60 ARGS --names --changes)
+cairn_seeds_test(sim_changes_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --kernel --restarts --names --changes)
 # Two clusters and a mirror.
 cairn_seeds_test(sim_mirror_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 80 ARGS --mirror)
 # A chunk is open in a dump, and deleted before the import.

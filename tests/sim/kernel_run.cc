@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "master/namespace/keys.h"
+#include "tests/sim/change_follower.h"
 #include "tests/sim/sleep_on.h"
 #include "tests/sim/submount_user.h"
 
@@ -231,6 +232,8 @@ Task<void> make_folders(SimKernel* kernel, std::shared_ptr<int> left) {
 bool KernelRun::prepare() {
   if (cold_ && !cold_->set_cold_goal(kRootInode, kFourPlusTwo.number)) return false;
   if (cold_) cold_->change_goals(random_->next_u64());
+  const auto begin_list = [](FileSystem& fs) { return begin_change_list(fs, kRootInode); };
+  if (options_.changes && !cluster_.run<Result<void>>(0, begin_list).value_or(Error(ErrorCode::kTimeout))) return false;
   auto left = std::make_shared<int>(kKernelFolders);
   cluster_.kernel_node(0).spawn(make_folders(kernel(0), left));
   auto error = std::make_shared<std::optional<int>>();
@@ -269,7 +272,7 @@ std::string KernelRun::at_end() {
   const Result<uint64_t> coded = cold_ && !failed() ? cold_->check_parts(false) : 0;
   if (!coded) fail("the parts of " + coded.error().message());
   result_.coded = coded.value_or(0);
-  return failure_;
+  return options_.changes && !failed() ? check_root_list(cluster_) : failure_;
 }
 
 // The inodes without a name, and the sessions that keep them.

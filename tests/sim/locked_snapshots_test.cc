@@ -26,13 +26,14 @@ using IntrudersMethods = std::tuple<
     RefreshRequest, TakeRecallsRequest, AnswerRecallsRequest, ReturnLeasesRequest, TestLockRequest, WaitLockRequest,
     CancelWaitRequest, TakeOrderRequest, TermsRequest, TreeInfoRequest, ListTrashRequest, AccountsRequest,
     ReportActivityRequest, DecodeChunkRequest, RatesRequest, SnapshotChangesRequest, MirrorInfoRequest,
-    ChunkWriteRequest, ChunkSyncRequest, ChunkReadRequest, ChunkMapRequest, ChunkWriteManyRequest, WriteFilesRequest,
-    ChunkRelativesRequest, SharedBlocksRequest, CodedReadRequest, CodedMapRequest, DiskWorkRequest, StatusRequest,
-    InfoRequest, RemoveServerRequest, MasterStatusRequest, AddMasterRequest, RemoveMasterRequest,
-    TransferLeadershipRequest, CareForServerRequest, SetBalancingRequest, ServerDisksRequest, RevokeRequest,
-    SetExportRequest, CheckStopRequest, ActivityRequest, TraceRequest, ExamineRequest, ExportRequest,
-    RestoreStatusRequest, AcceptRestoreRequest, ListLocksRequest, BreakLocksRequest, WhyRequest, RepairMetadataRequest,
-    CheckServerRequest, EventsRequest, LockedSnapshotsRequest, MutateRequest, OpenSessionRequest, CloseSessionRequest>;
+    ChangeListsRequest, ReadChangesRequest, ChunkWriteRequest, ChunkSyncRequest, ChunkReadRequest, ChunkMapRequest,
+    ChunkWriteManyRequest, WriteFilesRequest, ChunkRelativesRequest, SharedBlocksRequest, CodedReadRequest,
+    CodedMapRequest, DiskWorkRequest, StatusRequest, InfoRequest, RemoveServerRequest, MasterStatusRequest,
+    AddMasterRequest, RemoveMasterRequest, TransferLeadershipRequest, CareForServerRequest, SetBalancingRequest,
+    ServerDisksRequest, RevokeRequest, SetExportRequest, CheckStopRequest, ActivityRequest, TraceRequest,
+    ExamineRequest, ExportRequest, RestoreStatusRequest, AcceptRestoreRequest, ListLocksRequest, BreakLocksRequest,
+    WhyRequest, RepairMetadataRequest, CheckServerRequest, EventsRequest, LockedSnapshotsRequest, MutateRequest,
+    OpenSessionRequest, CloseSessionRequest>;
 using ServersMethods =
     std::tuple<RaiseVersionRequest, CopyChunkRequest, SealChunkRequest, DeleteChunksRequest, CloneChunkRequest,
                StatChunksRequest, SetDiskRequest, BuildChunkRequest, CheckPartsRequest, MeasureChunkRequest,

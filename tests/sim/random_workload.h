@@ -82,6 +82,7 @@ struct WorkloadOptions {
   uint32_t faults = default_faults();
   bool copies = false;                          // also copy between files, on the servers
   bool names = false;                           // mounts change names locally (ClientOptions::names_local)
+  bool changes = false;                         // keep a list of changes, and check it
   bool restarts = false;                        // with kernels: the mounts' processes die often, and are replaced
   Duration bound{};                             // with kernels: limit for each call; zero: allows for faults
   std::function<void(std::string_view)> story;  // receives a line for each operation and fault

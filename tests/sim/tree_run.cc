@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "tests/sim/border_crossings.h"
+#include "tests/sim/change_follower.h"
 #include "tests/sim/clone_user.h"
 #include "tests/sim/cold_user.h"
 #include "tests/sim/random_workload.h"
@@ -62,6 +63,7 @@ class TreeRun {
     simulator().run_for(seconds(15));  // dead sessions end
     check_parts();
     observe(&TreeRun::check_copies);
+    if (options_.changes) observe(&TreeRun::check_follower);
     observe(&TreeRun::check_crossings);
     observe(&TreeRun::check_quota);
     observe(&TreeRun::check_trash);
@@ -132,7 +134,10 @@ class TreeRun {
     Result<MutationReply> set = co_await change_trees(observer(), top_, SetTreeOp{.trash_ms = 24 * 3600 * 1000});
     if (set)
       set = co_await change_trees(observer(), top_, SetQuotaOp{.limits = Limits{.hard = {.bytes = kQuotaBytes}}});
-    co_return set ? Result<void>() : set.error();
+    if (!set) co_return set.error();
+    Result<void> followed;
+    if (options_.changes) followed = co_await follower_.start(&cluster_, kObserver, top_);
+    co_return followed;
   }
 
   // ---------------------------------------------------------------- the programs
@@ -314,6 +319,18 @@ class TreeRun {
     co_return Result<void>();
   }
 
+  Task<Result<void>> check_follower() {
+    Result<TreeState> all = co_await read_tree(observer(), top_);
+    if (!all) co_return all.error();
+    std::string wrong = follower_.compare(*all);
+    for (const Copy& copy : copies_) {
+      if (wrong.empty() && copy.path.contains('/'))
+        wrong = follower_.compare_snapshot(copy.path.substr(copy.path.rfind('/') + 1), *copy.first_read);
+    }
+    if (!wrong.empty()) fail("the list of changes: " + wrong);
+    co_return Result<void>();
+  }
+
   Task<Result<void>> check_crossings() { return crossings_.check(); }
 
   Task<Result<void>> check_quota() {
@@ -378,6 +395,7 @@ class TreeRun {
       {.tell = [this](const std::string& line) { tell(line); }, .fail = [this](const std::string& why) { fail(why); }}};
   BorderCrossings crossings_{random_->next_u64(), order_, [this](const std::string& line) { tell(line); },
                              [this](const std::string& why) { fail(why); }};
+  ChangeFollower follower_;
   SimCluster cluster_;  // its tasks use the members above
   std::optional<ColdUser> cold_;
 };

@@ -6,6 +6,7 @@
 #include <iterator>
 #include <utility>
 
+#include "tests/sim/change_follower.h"
 #include "tests/sim/faults/healing.h"
 
 namespace cairn {
@@ -270,6 +271,8 @@ std::string WorkloadRun::at_end() {
     if (!set) return "setting the cold goal: " + set.error().message();
     cold_->change_goals(seed_);
   }
+  const auto begin_list = [](FileSystem& fs) { return begin_change_list(fs, kRootInode); };
+  if (options_.changes && !do_on(0, "beginning the list of changes", begin_list)) return failure_;
   bool made = do_on(0, "creating directories", [this](FileSystem& fs) { return make_folders(fs); });
   if (!made) return failure_;
   work_with_faults();
@@ -293,7 +296,7 @@ std::string WorkloadRun::at_end() {
     do_on(mount, "verifying", [this](FileSystem& fs) { return verify_all(fs); });
   const std::string wrong = group() && !failed() ? states_.compare_when_caught_up() : "";
   if (!wrong.empty()) fail(wrong);
-  return failure_;
+  return options_.changes && !failed() ? check_root_list(cluster_) : failure_;
 }
 
 }  // namespace cairn

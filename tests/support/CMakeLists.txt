@@ -30,6 +30,9 @@ cairn_library(sim_kernel
     sim_watchdog.cc
   DEPS cairn::mount cairn::runtime cairn::sim_cluster)
 
+# The model of a reader of a list of changes.
+cairn_library(listed_tree SOURCES listed_tree.cc DEPS cairn::master_changes cairn::master_namespace)
+
 # main() of the GoogleTest programs.
 add_library(cairn_test_main STATIC test_main.cc)
 target_compile_options(cairn_test_main PRIVATE -O0)

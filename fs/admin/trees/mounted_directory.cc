@@ -51,6 +51,13 @@ Result<Body> if_mount_counts(Result<Body> answer) {
   return Error(ErrorCode::kNotSupported, "the mount runs an older version than 0.4.0: upgrade it with 'cairn remount'");
 }
 
+template <class Body>
+Result<Body> if_lists_are_known(Result<Body> answer) {
+  if (!answer.failed_with(ErrorCode::kNotSupported)) return answer;
+  return Error(ErrorCode::kNotSupported,
+               "this mount or the leading master runs an older version than 0.6.0: upgrade both");
+}
+
 }  // namespace
 
 Result<MountedDirectory> MountedDirectory::open(const std::string& path, ShowProgress progress) {
@@ -92,7 +99,8 @@ Result<ProofTicket> MountedDirectory::give_proofs(uint16_t method, int target) c
   socket.resize(kUserProofBytes, '.');
   ticket.proofs += accepted(::mknodat(descriptor(), socket.c_str(), S_IFSOCK, 0));
   const bool needs_user = changes || method == Method<ListTrashRequest>::kId ||
-                          method == Method<ActivityRequest>::kId || method == Method<TraceRequest>::kId;
+                          method == Method<ActivityRequest>::kId || method == Method<TraceRequest>::kId ||
+                          method == Method<ReadChangesRequest>::kId;
   if (!needs_user || ticket.proofs > before) return ticket;
   return Error(ErrorCode::kPermission,
                "the mount is idmapped or runs in another container, so it cannot tell which user you are: use a "
@@ -219,6 +227,18 @@ Result<RatesReply> MountedDirectory::rates() const {
 
 Result<SnapshotChangesReply> MountedDirectory::snapshot_changes(const SnapshotChangesRequest& request) const {
   return ask(request);
+}
+
+Result<ChangeListsReply> MountedDirectory::change_lists(const ChangeListsRequest& request) const {
+  return if_lists_are_known(ask(request));
+}
+
+Result<ReadChangesReply> MountedDirectory::read_changes(const ReadChangesRequest& request) const {
+  constexpr uint16_t kMethod = Method<ReadChangesRequest>::kId;
+  const Result<ProofTicket> ticket = give_proofs(kMethod, -1);
+  const Result<std::string> answer =
+      ticket ? call_mount(descriptor(), kMethod, encode(request), *ticket) : ticket.error();
+  return if_lists_are_known(answer ? decode<ReadChangesReply>(*answer) : answer.error());
 }
 
 Result<ActivityReply> MountedDirectory::activity() const {

@@ -51,6 +51,10 @@ class MountedDirectory {
   Result<RatesReply> rates() const;
   // For administrators. kNotSupported if the mount or the master is older than 0.5.0.
   Result<SnapshotChangesReply> snapshot_changes(const SnapshotChangesRequest& request) const;
+  // One page each. kNotSupported if the mount or the master is older than 0.6.0.
+  Result<ChangeListsReply> change_lists(const ChangeListsRequest& request) const;
+  // Makes only one attempt, so it may fail with kAgain.
+  Result<ReadChangesReply> read_changes(const ReadChangesRequest& request) const;
   // The mount itself answers these. Paths begin with ".".
   Result<ActivityReply> activity() const;
   Result<TraceReply> trace(const TraceRequest& request) const;

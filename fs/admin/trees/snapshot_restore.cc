@@ -148,8 +148,8 @@ Result<void> check_movable(int directory, const std::filesystem::path& path) {
 Result<void> check_replaceable(const CarriedSettings& settings) {
   if (settings.irreplaceable().empty()) return {};
   return Error(ErrorCode::kBusy,
-               fmt::format("the exports, claims or mirrors of {} would move aside with the previous content: restore "
-                           "such directories and the entries beside them one by one, or add --force",
+               fmt::format("the lists of changes, exports, claims or mirrors of {} would move aside with the previous "
+                           "content: restore such directories and the entries beside them one by one, or add --force",
                            fmt::join(settings.irreplaceable(), ", ")));
 }
 
@@ -314,7 +314,8 @@ Result<SnapshotRestored> restore_directory_in_place(const std::filesystem::path&
   return restored;
 }
 
-// Whether a directory below this one has an export, a claim or a mirror. False if the user may not ask.
+// Whether a directory below this one has a list of changes, an export, a claim or a mirror. False if the user may not
+// ask.
 bool has_protected_subdirectory(const std::filesystem::path& path) {
   const Result<MountedDirectory> directory = MountedDirectory::open(path, nullptr);
   const Result<TreeInfoReply> found = directory ? directory->subtrees() : directory.error();
@@ -326,8 +327,8 @@ Result<SnapshotRestored> restore_by_exchange(const std::filesystem::path& source
                                              const std::string& snapshot, bool force, const ShowProgress& progress) {
   if (!force && is_real_directory(live) && (is_protected(live) || has_protected_subdirectory(live))) {
     return Error(ErrorCode::kBusy, live.string() +
-                                       " is now a directory, and would move aside with its exports, claims or "
-                                       "mirrors: add a path for the copy, or --force");
+                                       " is now a directory, and would move aside with its lists of changes, "
+                                       "exports, claims or mirrors: add a path for the copy, or --force");
   }
   const std::filesystem::path other = sibling_for_previous(live, snapshot);
   if (Result<void> cloned = clone_anything(source, other, progress); !cloned) return cloned.error();

@@ -13,6 +13,7 @@ namespace cairn {
 namespace {
 constexpr size_t kMessageBytesMax = 160 * kKiB;  // a command of the masters' log is limited to 256 KiB
 constexpr size_t kEntryBytes = 256;              // of an entry without names and lists
+constexpr size_t kOriginBytes = 48;              // without its names
 constexpr Duration kSendAgain = std::chrono::seconds(1);
 constexpr size_t kNamesLogged = 10;
 
@@ -25,6 +26,10 @@ size_t size_of(const MetaOp& op) {
   if (const auto* commit = std::get_if<CommitOp>(&op))
     bytes += commit->chunks.size() * 64 + (commit->reservations.size() + commit->overwritten.size()) * 24;
   return bytes;
+}
+
+size_t size_of(const Origin& origin) {
+  return origin == Origin() ? 0 : kOriginBytes + origin.program.size() + origin.name.size();
 }
 
 // The masters may accept the same message later.
@@ -152,7 +157,7 @@ Task<Result<void>> Journal::wait_for_room(TimePoint deadline) {
 }
 
 uint64_t Journal::append(Entry entry) {
-  entry.bytes = size_of(entry.entry.op);
+  entry.bytes = size_of(entry.entry.op) + size_of(entry.entry.origin);
   entry.added = world_.clock().now();
   uint64_t place = ++last_;
   for (InodeId id : entry.touched) {
@@ -168,14 +173,17 @@ uint64_t Journal::append(Entry entry) {
   return place;
 }
 
-uint64_t Journal::add(MetaOp op, FileTime at, const std::vector<InodeId>& touched) {
-  return append({.entry = {.at = at, .op = std::move(op)}, .touched = touched});
+uint64_t Journal::add(MetaOp op, FileTime at, const std::vector<InodeId>& touched, RequestId request) {
+  Origin origin = master_.origin_of(op, request);
+  return append({.entry = {.at = at, .op = std::move(op), .origin = std::move(origin)}, .touched = touched});
 }
 
 Task<Result<MutationReply>> Journal::commit(CommitOp op, bool urgent, TimePoint deadline) {
   InodeId id = op.inode;
   auto outcome = std::make_shared<Outcome>();  // the entry may outlive this call
-  append({.entry = {.at = master_.now(), .op = std::move(op)}, .touched = {id}, .outcome = outcome});
+  JournalEntry entry{.at = master_.now(), .op = std::move(op)};
+  entry.origin = master_.origin_of(entry.op, 0);
+  append({.entry = std::move(entry), .touched = {id}, .outcome = outcome});
   if (urgent) hurry(last_);
   while (!outcome->known) {
     Result<void> waited = co_await news_.wait_until(world_.clock(), deadline);

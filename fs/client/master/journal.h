@@ -61,7 +61,7 @@ class Journal final : public OwnChanges {
   Task<Result<void>> wait_for_room(TimePoint deadline);
 
   // Adds a change of the inodes `touched`, whose cached attributes must already include it. Returns its position.
-  uint64_t add(MetaOp op, FileTime at, const std::vector<InodeId>& touched);
+  uint64_t add(MetaOp op, FileTime at, const std::vector<InodeId>& touched, RequestId request = 0);
   // Adds a commit of written data, and waits for its result. The reply has the file's attributes as this mount then
   // knows them. `urgent`: a program or another mount waits for it. kIo at the deadline: the commit may still be
   // applied.

@@ -148,7 +148,8 @@ Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
                                .takes_orders = true,
                                .reads_parts = true,
                                .limits_rates = true,
-                               .place = {.machine = world_.machine_id(), .domain = options_.domain}};
+                               .place = {.machine = world_.machine_id(), .domain = options_.domain},
+                               .sends_origins = true};
     auto reply = co_await masters_.ask_once(std::move(request), deadline);
     if (reply) {
       session_ = reply->session;
@@ -262,6 +263,7 @@ void MasterLink::number(MutateRequest& request, const ChangeTag& tag, SentChange
 
 Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadline, ChangeTag tag) {
   const SessionId before = session_;
+  Origin origin = origin_of(op, tag.request);
   // An inherited change precedes the rest of the journal, which is not being sent yet.
   if (tag.sequence == 0 && own_changes_ && own_changes_->untold({}) && !about_no_inode(op)) {
     Result<void> told = co_await own_changes_->wait_told({}, deadline);
@@ -272,7 +274,7 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
   if (tag.sequence != 0 && session_ != before) co_return session_ended(ErrorCode::kIo);
   if (tag.only_in && session_ != tag.only_in) co_return session_ended(ErrorCode::kIo);
   if (is_abandoned(tag.request)) co_return Error(ErrorCode::kInterrupted);
-  MutateRequest request{.session = session_, .now = now(), .op = std::move(op)};
+  MutateRequest request{.session = session_, .now = now(), .op = std::move(op), .origin = std::move(origin)};
   SentChange sent;
   number(request, tag, sent);
   Result<MutationReply> result(ErrorCode::kIo);
@@ -394,7 +396,8 @@ Task<void> MasterLink::renew_once() {
                               .reads_parts = true,
                               .writes_back = writes_back_ && writes_back_(),
                               .limits_rates = true,
-                              .place = {.machine = world_.machine_id(), .domain = options_.domain}};
+                              .place = {.machine = world_.machine_id(), .domain = options_.domain},
+                              .sends_origins = true};
   if (request.restarts.count > 0)
     request.restarts.ago_ms += static_cast<uint64_t>((world_.clock().now() - started_) / std::chrono::milliseconds(1));
   if (const auto activity = activity_.lock()) request.load = activity->load();

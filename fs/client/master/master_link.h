@@ -82,6 +82,9 @@ class MasterLink final : public ChunkMaster {
 
   // `changes` are reported before any request or change about the same inodes is sent.
   void set_own_changes(OwnChanges* changes) { own_changes_ = changes; }
+  // `source` is asked when a change begins, while its request is still unanswered.
+  void set_origins(std::function<Origin(const MetaOp&, RequestId)> source) { origins_ = std::move(source); }
+  Origin origin_of(const MetaOp& op, RequestId request) const { return origins_ ? origins_(op, request) : Origin(); }
   // Whether this mount may send a journal: all masters support it, and the mount wants it.
   bool takes_journals() const { return keeps_journal() && takes_journals_; }
   // Whether actor() tells what the masters permit. False if the client's exports map its users in different ways.
@@ -273,6 +276,7 @@ class MasterLink final : public ChunkMaster {
   std::function<std::vector<HeldLease>()> leases_;
   std::function<void(uint64_t)> leases_told_;
   std::function<bool()> writes_back_;
+  std::function<Origin(const MetaOp&, RequestId)> origins_;
   std::function<std::vector<SnapshotRead>()> snapshot_reads_;
   std::function<Task<bool>()> before_resuming_;
   std::function<Task<void>()> session_lost_;

@@ -27,6 +27,16 @@ Task<Result<std::string>> ask_for_user(Client& client, InodeId directory, User u
   co_return encode(*reply);
 }
 
+Task<Result<std::string>> read_changes(Client& client, InodeId directory, User user, std::string message) {
+  Result<ReadChangesRequest> request = decode<ReadChangesRequest>(message);
+  if (!request) co_return request.error();
+  request->directory = directory;
+  request->user = std::move(user);
+  const Result<ReadChangesReply> reply = co_await client.change_reads.read(std::move(*request));
+  if (!reply) co_return reply.error();
+  co_return encode(*reply);
+}
+
 // The states of a file's replicas, for a mirror.
 Task<Result<std::string>> ask_about_replicas(Client& client, InodeId file, User user, std::string message) {
   if (!user.admin || client.options.no_admin) co_return Error(ErrorCode::kPermission);
@@ -98,6 +108,10 @@ Task<Result<std::string>> command(Client& client, InodeId directory, User user, 
       return ask_for_user<SnapshotChangesRequest>(client, directory, std::move(user), std::move(message));
     case Method<MirrorInfoRequest>::kId:
       return ask_for_user<MirrorInfoRequest>(client, directory, std::move(user), std::move(message));
+    case Method<ChangeListsRequest>::kId:
+      return ask_for_user<ChangeListsRequest>(client, directory, std::move(user), std::move(message));
+    case Method<ReadChangesRequest>::kId:
+      return read_changes(client, directory, std::move(user), std::move(message));
     case Method<InfoRequest>::kId:
       return ask_about_replicas(client, directory, std::move(user), std::move(message));
     case Method<MutateRequest>::kId:

@@ -44,7 +44,11 @@ Task<Result<Entry>> make(Client& client, CreateOp op, Caller caller) {
                      : client.leases.granted(made, reply->lease);
   if (directory && leased) client.names.made_directory(reply->attributes);
   if (!directory) client.inodes.get(made).creator = caller.pid;
-  if (open) (void)client.files.writer(client.inodes.open_file(reply->attributes));
+  if (open) {
+    Inode& file = client.inodes.open_file(reply->attributes);
+    (void)client.files.writer(file);
+    client.origins.opened(file, caller.request, parent, name);
+  }
   if (!client.inodes.get(parent).attributes.no_xattrs) co_await inherit_synced(client, parent, reply->attributes);
   co_return client.view.entry(parent, name, reply->attributes);
 }

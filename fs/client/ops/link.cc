@@ -10,6 +10,7 @@ Task<Result<Entry>> link(Client& client, InodeId inode, InodeId new_parent, std:
   LinkOp op{inode, new_parent, new_name};
   Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request, inode);
   if (!reply) co_return reply.error();
+  client.origins.named(inode, new_parent, new_name);
   co_return client.view.entry(new_parent, new_name, reply->attributes);
 }
 

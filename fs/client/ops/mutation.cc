@@ -74,7 +74,7 @@ Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& o
   if (!charge) co_return charge.error();
   if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
   const bool creates = std::holds_alternative<CreateOp>(op);
-  std::optional<LocalResult> done = *charge ? change_locally(client, op) : std::nullopt;
+  std::optional<LocalResult> done = *charge ? change_locally(client, op, request) : std::nullopt;
   if (!done) co_return std::nullopt;
   client.effects.changed(request, done->reply);
   client.escrow.take(**charge);

@@ -88,7 +88,9 @@ Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs fl
     client.files.not_opened(inode);
     co_return done.error();
   }
+  if (flags.truncate || (flags.write && !(inode.writer() && inode.writer()->open()))) inode.incomplete = false;
   client.files.opened(inode, flags.write);
+  if (flags.write) client.origins.opened(inode, request);
   if (flags.write && !inode.in_journal && !inode.writer()->dirty()) inode.creator = 0;  // its work is durable
   FileSystem::Opened opened{.handle = client.handles.add(inode, flags),
                             .attributes = client.view.seen(inode.attributes)};
@@ -146,6 +148,7 @@ Task<void> release(Client& client, HandleId id) {
   bool write = handle->flags.write;
   client.handles.remove(id);
   client.files.closed(inode, write);
+  if (write && !inode.writer()->open()) client.closes.closed(inode);
 }
 
 }  // namespace cairn::ops

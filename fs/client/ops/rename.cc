@@ -77,6 +77,8 @@ Task<Result<void>> rename(Client& client, InodeId parent, std::string name, Inod
   std::vector<NameChange> both = names;
   Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request);
   if (!reply) co_return reply.error();
+  client.origins.named(reply->attributes.inode, new_parent, both[1].name);
+  if (exchange) client.origins.named(reply->replaced.inode, parent, both[0].name);
   // If both names refer to the same file, rename(2) does nothing, and both stay.
   bool file = reply->attributes.type != FileType::kDirectory;
   if (stays || (file && reply->attributes.nlink > 1)) {

@@ -80,6 +80,8 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   }
   // After a crash, writes come back with their own time. So a time that replaces theirs must be set again.
   const RequestId request = written && !changes.size && !done_before ? 0 : changes.request;
+  std::optional<Origins::OnBehalf> on_behalf;
+  if (request == 0 && client.origins.is_on()) on_behalf.emplace(client.origins, id, changes.request);
   // The masters take the current time from ctime, which never goes back, not even after a wrong clock.
   if (const FileTime now = client.master.now(); inode.attributes.ctime > now + MasterClock::kStandsStillMax.count()) {
     if (changes.size && !changes.mtime) changes.mtime_now = true;

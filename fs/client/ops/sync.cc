@@ -99,6 +99,7 @@ Task<Result<void>> report_losses_in(Client& client, std::vector<InodeId> trees) 
 Task<Result<void>> sync_completely(Client& client, std::vector<InodeId> trees, TimePoint deadline) {
   co_await write_mappings_in(client, trees);
   Result<void> done = co_await sync_files(client, trees, deadline);
+  if (done) co_await client.closes.report(std::min(deadline, client.master.request_deadline()));
   if (done) done = co_await report_losses_in(client, std::move(trees));
   co_return done;
 }

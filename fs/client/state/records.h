@@ -94,6 +94,7 @@ struct KeptInode {
     kOpening = 128,     // the masters may have got a request to open it
     kDataLost = 256,    // Inode::data_lost
     kFailsSync = 512,   // Inode::fails_sync
+    kClosed = 1024,     // Inode::close_report
   };
   uint64_t inode = 0;
   uint64_t term = 0;  // of the lease
@@ -178,7 +179,7 @@ struct KeptGrant {
 // The TreeRules, and whether the mount is frozen for a snapshot.
 struct KeptOrder {
   static constexpr RecordKind kKind = RecordKind::kOrder;
-  enum Flag : uint64_t { kTrash = 1, kTreeLimits = 2, kOwnerLimits = 4, kFrozen = 8 };
+  enum Flag : uint64_t { kTrash = 1, kTreeLimits = 2, kOwnerLimits = 4, kFrozen = 8, kChangeLists = 16 };
   uint64_t version = 0;
   uint64_t flags = 0;
 };

@@ -16,6 +16,8 @@ constexpr Duration kTrashKnown = std::chrono::seconds(1);
 
 void Escrow::hear(const TreeRules& rules) {
   if (rules.version > rules_.version) start_session(rules);
+  if (rules.version == rules_.version)
+    rules_.change_lists = rules.change_lists;  // a process of 0.5.0 does not pass it on
 }
 
 void Escrow::start_session(const TreeRules& rules) {

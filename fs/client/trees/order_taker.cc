@@ -51,6 +51,7 @@ void OrderTaker::keep() {
   if (rules.trash) kept.flags |= KeptOrder::kTrash;
   if (rules.tree_limits) kept.flags |= KeptOrder::kTreeLimits;
   if (rules.owner_limits) kept.flags |= KeptOrder::kOwnerLimits;
+  if (rules.change_lists) kept.flags |= KeptOrder::kChangeLists;
   if (sealed_) kept.flags |= KeptOrder::kFrozen;
   memory_.put(record_, kept);
 }
@@ -60,7 +61,8 @@ void OrderTaker::restore() {
     escrow_.start_session({.version = kept.version,
                            .trash = (kept.flags & KeptOrder::kTrash) != 0,
                            .tree_limits = (kept.flags & KeptOrder::kTreeLimits) != 0,
-                           .owner_limits = (kept.flags & KeptOrder::kOwnerLimits) != 0});
+                           .owner_limits = (kept.flags & KeptOrder::kOwnerLimits) != 0,
+                           .change_lists = (kept.flags & KeptOrder::kChangeLists) != 0});
     record_ = std::move(record);
     if ((kept.flags & KeptOrder::kFrozen) == 0) continue;
     frozen_.emplace(gate_);

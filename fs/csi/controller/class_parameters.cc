@@ -34,8 +34,13 @@ Result<void> take_parameter(ClassParameters& parsed, const std::string& key, con
     const Result<uint64_t> changes = parse_changes_per_second(value);
     if (!changes) return changes.error();
     parsed.rate.changes_per_second = *changes;
+  } else if (key == "changes") {
+    const Result<uint64_t> time_ms = parse_typed_duration_ms(value);
+    if (!time_ms) return time_ms.error();
+    parsed.changes_ms = *time_ms;
   } else if (!is_added_by_kubernetes(key)) {
-    return Error(ErrorCode::kInvalid, "unknown; use goal, maxFiles, trashTime, bytesPerSecond or changesPerSecond");
+    return Error(ErrorCode::kInvalid,
+                 "unknown; use goal, maxFiles, trashTime, bytesPerSecond, changesPerSecond or changes");
   }
   return {};
 }

@@ -19,6 +19,7 @@ struct ClassParameters {
   uint64_t files = 0;              // 0: no limit
   std::optional<uint64_t> trash_ms;
   RateLimit rate;
+  uint64_t changes_ms = 0;  // how long the volume's list of changes keeps them; 0: it has none
 };
 
 // Whether Kubernetes has added the parameter itself.

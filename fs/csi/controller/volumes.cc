@@ -11,6 +11,7 @@
 #include <boost/json/parse.hpp>
 
 #include "common/base/random.h"
+#include "fs/admin/changes/change_lists.h"
 #include "fs/admin/json/json_text.h"
 #include "fs/admin/rates/rates.h"
 #include "fs/admin/run_on_loop.h"
@@ -150,6 +151,7 @@ Result<uint64_t> Volumes::build(const std::string& volume, const NewVolume& want
   }
   if (done && parameters.rate.any())
     done = set_rate(*directory, parameters.rate.bytes_per_second, parameters.rate.changes_per_second);
+  if (done && parameters.changes_ms != 0) done = turn_changes_on(*directory, parameters.changes_ms, 0);
   if (done) done = directory->sync();
   // A second controller may have begun to delete the source.
   if (const Result<VolumeContent> still = done ? find_source(wanted) : done.error(); !still) return still.error();

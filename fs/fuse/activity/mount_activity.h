@@ -48,6 +48,7 @@ class MountActivity final : public ActivitySource {
   }
 
   // The program of a thread that waits for an answer. Valid until the next call.
+  void doubt_program(uint32_t thread) { programs_.doubt(thread); }
   const Program& program_of(uint32_t thread, TimePoint now) { return *programs_.of(thread, now); }
 
   static bool answers(uint16_t method);

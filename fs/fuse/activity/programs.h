@@ -34,6 +34,8 @@ class Programs {
 
   // Valid until the next call.
   const ProgramRef& of(uint32_t thread, TimePoint now);
+  // The next of() reads /proc.
+  void doubt(uint32_t thread) { threads_.erase(thread); }
   // Whether the program is this process or one of its descendants.
   bool descends_from(const Program& program, uint32_t process, TimePoint now);
 

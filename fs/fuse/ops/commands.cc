@@ -42,6 +42,18 @@ Error lacks_proof(const std::string& question) {
                "the mount cannot tell " + question + ": use a cairn command of the mount's version");
 }
 
+// Returns the request with what only the mount knows of its reader. Root in a container can list each directory, so it
+// sees all changes.
+Result<std::string> describe_reader(Mount& mount, int thread, const std::string& message, User& user) {
+  Result<ReadChangesRequest> request = decode<ReadChangesRequest>(message);
+  if (!request) return request.error();
+  const std::optional<CallerInfo::Identity> who = mount.callers.identity(thread);
+  request->groups_unknown =
+      !who || own_users().outside(who->uid) != user.uid || own_groups().outside(who->gid) != user.gid;
+  user.admin = user.admin || (!request->groups_unknown && mount.callers.has_capability(thread, CAP_DAC_OVERRIDE));
+  return encode(*request);
+}
+
 // The directories that a request changes.
 std::vector<InodeId> changed_directories(InodeId directory, uint16_t method, const std::string& message) {
   if (method != Method<MutateRequest>::kId) return {};
@@ -72,12 +84,18 @@ Task<Result<std::string>> run_command(Mount& mount, InodeId directory, Caller ca
   }
   if (!mount.file_system.began_earlier(caller.request)) {
     std::vector<InodeId> changed = changed_directories(directory, method, message);
-    const bool needs_user = !changed.empty() || method == Method<ListTrashRequest>::kId;
+    const bool needs_user =
+        !changed.empty() || method == Method<ListTrashRequest>::kId || method == Method<ReadChangesRequest>::kId;
     if (needs_user && user.uid == kUnknownUser) co_return lacks_proof("which user you are");
     for (InodeId writable : proven.writable)
       std::erase(changed, writable);
     Result<void> allowed = co_await check_descriptors(mount, static_cast<int>(caller.pid), std::move(changed));
     if (!allowed) co_return allowed.error();
+  }
+  if (method == Method<ReadChangesRequest>::kId) {
+    Result<std::string> described = describe_reader(mount, static_cast<int>(caller.pid), message, user);
+    if (!described) co_return described;
+    message = std::move(*described);
   }
   Result<std::string> answer =
       co_await mount.file_system.command(directory, std::move(user), method, std::move(message), caller.request);
@@ -119,7 +137,7 @@ Task<void> warm(Mount& mount, Reply reply, InodeId inode, uint64_t handle, WarmI
 Task<void> command(Mount& mount, Reply reply, InodeId directory, Caller caller, std::string argument) {
   auto io = std::make_unique<TreeIoctl>();
   std::memcpy(io.get(), argument.data(), std::min(argument.size(), sizeof(TreeIoctl)));
-  if (MountActivity::answers(io->method)) reply.do_not_count();
+  if (MountActivity::answers(io->method) || io->method == Method<ReadChangesRequest>::kId) reply.do_not_count();
   ProofTicket ticket;
   std::string message(io->bytes.data(), std::min<size_t>(io->length, io->bytes.size() - sizeof ticket));
   std::memcpy(&ticket, io->bytes.data() + message.size(), sizeof ticket);

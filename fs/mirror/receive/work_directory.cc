@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/base/shell_word.h"
+#include "common/namespace/mirror_fields.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "common/proto/codec.h"
 #include "common/proto/methods.h"
@@ -18,7 +19,7 @@ WorkDirectory::WorkDirectory(Site& site, const StateId& round)
     : site_(site),
       fs_(site.fs()),
       top_(site.directory()),
-      name_(fmt::format(".cairn-receiving-{}-{:x}", round.epoch, static_cast<uint64_t>(round.created))) {}
+      name_(fmt::format("{}{}-{:x}", kWorkDirectoryPrefix, round.epoch, static_cast<uint64_t>(round.created))) {}
 
 Task<Result<Attributes>> WorkDirectory::look_up_for_stream(InodeId directory, std::string name) {
   if (directory == top_ && (name == kSnapshotsName || name == name_))

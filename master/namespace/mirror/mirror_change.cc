@@ -52,7 +52,7 @@ Result<uint64_t> MirrorChangeContext::take_snapshot(const std::string& name, Sna
   std::string free = name;
   for (uint64_t number = 2; find_snapshot(op.tx, asked.directory, free) != nullptr; ++number)
     free = fmt::format("{}-{}", name.substr(0, kStemBytesMax), number);
-  const Result<uint64_t> epoch = make_named_snapshot(op.tx, asked.directory, free, true);
+  const Result<uint64_t> epoch = make_named_snapshot(op, asked.directory, free, true);
   if (!epoch) return epoch;
   SnapshotRecord& snapshot = op.tx.snapshots.edit(*epoch % kSnapshotSlots);
   snapshot.by_admin = true;

@@ -12,11 +12,11 @@
 namespace cairn {
 namespace {
 
-Result<MutationReply> apply_entry(OpContext& op, const MetaOp& what, const Description& description) {
-  const auto* rename = std::get_if<RenameOp>(&what);
+Result<MutationReply> apply_entry(OpContext& op, const JournalEntry& entry, const Description& description) {
+  const auto* rename = std::get_if<RenameOp>(&entry.op);
   if (rename && rename->whiteout) return Error(ErrorCode::kNotSupported, "a metadata batch cannot create a whiteout");
   if (!description.local) return Error(ErrorCode::kNotSupported, "a metadata batch cannot contain this operation");
-  return apply_checked(op, what);
+  return apply_checked(op, entry.op, entry.origin);
 }
 
 }  // namespace
@@ -52,7 +52,7 @@ Result<MutationReply> apply_op(OpContext& op, const JournalOp& journal) {
     op.now = std::min(entry.at, latest_time(op.tx));
     op.tx.savepoint();
     Result<MutationReply> done = Error(ErrorCode::kConflict, "an earlier change that it depends on was refused");
-    if (!rests_on_refused) done = apply_entry(op, entry.op, what);
+    if (!rests_on_refused) done = apply_entry(op, entry, what);
     if (done) {
       for (const Attributes* changed : {&done->attributes, &done->parent, &done->new_parent, &done->replaced})
         touched.insert(changed->inode);

@@ -4,11 +4,13 @@
 #include <utility>
 
 #include "common/namespace/operations.h"
+#include "master/namespace/changes/noted_changes.h"
 #include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/reply_codec.h"
 #include "master/namespace/trees/accounts.h"
+#include "master/namespace/trees/claims.h"
 
 namespace cairn {
 namespace {
@@ -72,9 +74,7 @@ Result<void> check_writable(const Transaction& tx, const Description& what) {
   return {};
 }
 
-}  // namespace
-
-Result<MutationReply> apply_checked(OpContext& op, const MetaOp& what) {
+Result<MutationReply> apply_and_pay(OpContext& op, const MetaOp& what) {
   if (!op.tx.snapshots.empty()) {
     if (Result<void> writable = check_writable(op.tx, describe(what)); !writable) return writable.error();
   }
@@ -87,6 +87,17 @@ Result<MutationReply> apply_checked(OpContext& op, const MetaOp& what) {
     payment = commit->without_escrow && !op.in_journal ? Payment::kOldMount : Payment::kEscrow;
   Result<void> paid = pay(op.tx, op.session, payment);
   return paid || is_reverting(op.tx, op.session, op.record) ? reply : paid.error();
+}
+
+}  // namespace
+
+Result<MutationReply> apply_checked(OpContext& op, const MetaOp& what, const Origin& origin) {
+  if (op.changes != nullptr) note_before_operation(*op.changes, what);
+  Result<MutationReply> reply = apply_and_pay(op, what);
+  if (!reply || op.changes == nullptr) return reply;
+  note_operation(*op.changes, what, *reply, origin);
+  op.changes->add_snapshots(op.snapshots);
+  return reply;
 }
 
 FileTime latest_time(const Transaction& tx) {
@@ -102,9 +113,14 @@ Reply apply_command(Transaction& tx, const SessionMutation& m) {
   if (!cluster) return ErrorCode::kUnavailable;
 
   OpContext op{tx, *cluster, m.session, time_of(tx, m), *session};
+  std::optional<ChangeBatch> changes;
+  if (tx.counters().trees.change_lists > 0)
+    op.changes =
+        &changes.emplace(tx, ChangeBatch::Sender{m.session, session->host, m.certificate, is_receiver(*session)});
   tx.savepoint();
-  Result<MutationReply> reply = apply_checked(op, m.op);
+  Result<MutationReply> reply = apply_checked(op, m.op, m.origin);
   if (!reply) tx.rollback();
+  if (reply && changes) changes->write();
 
   drop_acknowledged(tx, m.session, *session, m.first_unacknowledged);
   session->highest_sequence = std::max(session->highest_sequence, m.sequence);

@@ -6,6 +6,7 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/namespace/posix_acl.h"
+#include "master/namespace/changes/change_batch.h"
 #include "master/namespace/command.h"
 #include "master/namespace/records.h"
 #include "master/namespace/transaction.h"
@@ -19,6 +20,8 @@ struct OpContext {
   FileTime now = 0;
   SessionRecord& record;    // the session's; written when the operation is done
   bool in_journal = false;  // the session has made the change already, and reports it in a journal
+  ChangeBatch* changes = nullptr;                     // null: no list of changes is on
+  std::vector<ChangeBatch::Snapshot> snapshots = {};  // that the operation has taken
 };
 
 // ---------------------------------------------------------------- a session's operations
@@ -52,8 +55,10 @@ Result<MutationReply> apply_op(OpContext& op, const SetQuotaOp& set);
 Result<MutationReply> apply_op(OpContext& op, const CreateTreeOp& create);
 Result<MutationReply> apply_op(OpContext& op, const EscrowOp& escrow);
 Result<MutationReply> apply_op(OpContext& op, const MirrorOp& asked);
-// Calls one of these, with the checks that all share: snapshots are read-only, and quotas hold.
-Result<MutationReply> apply_checked(OpContext& op, const MetaOp& what);
+Result<MutationReply> apply_op(OpContext& op, const SetChangeListOp& set);
+Result<MutationReply> apply_op(OpContext& op, const ClosedFilesOp& closed);
+// Calls one of these, with the steps that all share: snapshots are read-only, quotas hold, and lists get the change.
+Result<MutationReply> apply_checked(OpContext& op, const MetaOp& what, const Origin& origin);
 
 // ---------------------------------------------------------------- the leader's commands
 Reply apply_command(Transaction& tx, const SessionMutation& mutation);
@@ -154,7 +159,7 @@ Result<ClusterRecord> restoring_cluster(const Transaction& tx);
 // Returns the epoch. An empty name makes a hidden snapshot.
 Result<uint64_t> make_snapshot(Transaction& tx, InodeId directory, std::string name, bool scheduled);
 // Likewise, and checks the name. `extended`: as in SnapshotOp.
-Result<uint64_t> make_named_snapshot(Transaction& tx, InodeId directory, const std::string& name, bool extended);
+Result<uint64_t> make_named_snapshot(OpContext& op, InodeId directory, const std::string& name, bool extended);
 // The snapshot disappears immediately; TendTrees frees its versions. kBusy while a clone or a mirror needs it.
 Result<void> delete_snapshot(Transaction& tx, uint64_t epoch);
 

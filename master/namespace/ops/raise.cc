@@ -4,6 +4,7 @@
 #include <set>
 
 #include "common/base/units.h"
+#include "master/namespace/changes/noted_changes.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/part_records.h"
 #include "master/namespace/ops/ops.h"
@@ -116,6 +117,7 @@ void recover_ref(Transaction& tx, ChunkId id, const ChunkRecord& before, uint32_
   tx.put(keys::ref(before.owner, before.index), encode(*ref));
   count_reserved(tx, *inode, bytes);
   tx.put_inode(*inode);
+  if (inode->attributes.writer_ahead || !tx.is_alive(before.session)) note_recovered_data(tx, before.owner);
 }
 
 Reply apply_command(Transaction& tx, const BeginRaise& raise) {

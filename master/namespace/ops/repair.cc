@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "master/namespace/census/census.h"
+#include "master/namespace/changes/change_lists.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
@@ -316,6 +317,7 @@ Reply apply_command(Transaction& tx, const RepairMetadata& repair) {
   if (Result<void> done = run(tx, repair); !done) return done.error();
   void_census(tx);  // whatever has damaged the records may have gone past it
   doubt_mirrors(tx);
+  append_gaps(tx, "'cairn fsck --repair' has changed the metadata");
   return ReplyBody{EmptyReply{}};
 }
 

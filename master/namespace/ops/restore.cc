@@ -7,6 +7,7 @@
 #include "common/namespace/attribute_changes.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/census/census.h"
+#include "master/namespace/changes/change_lists.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/cold/part_records.h"
@@ -264,6 +265,7 @@ Reply apply_command(Transaction& tx, const BeginRestore& begin) {
                                       .ended = true});
   void_census(tx);
   doubt_mirrors(tx);
+  restart_lists(tx, begin.first);
   cluster->keys.clear();
   cluster->version_floor = std::max(cluster->version_floor, begin.first);
   cluster->restore = RestoreRecord{

@@ -85,12 +85,14 @@ Result<uint64_t> make_snapshot(Transaction& tx, InodeId directory, std::string n
   return epoch;
 }
 
-Result<uint64_t> make_named_snapshot(Transaction& tx, InodeId directory, const std::string& name, bool extended) {
+Result<uint64_t> make_named_snapshot(OpContext& op, InodeId directory, const std::string& name, bool extended) {
+  Transaction& tx = op.tx;
   if (const Result<void> named = check_snapshot_name(tx, directory, name); !named) return named.error();
   ShownSlots shown(tx);
   const Result<uint64_t> made = make_snapshot(tx, directory, name, false);
   if (!made) return made;
   shown.assign(tx.snapshots.edit(*made % kSnapshotSlots), extended ? crc32c(to_string(directory) + '/' + name) : *made);
+  op.snapshots.push_back({directory, name});
   return made;
 }
 
@@ -131,7 +133,7 @@ Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot) {
   if (done) done = check_name_index(op.tx);
   if (done) done = check_frozen(op.tx, snapshot.sessions_below);
   if (!done) return done.error();
-  const Result<uint64_t> made = make_named_snapshot(op.tx, snapshot.directory, snapshot.name, snapshot.extended);
+  const Result<uint64_t> made = make_named_snapshot(op, snapshot.directory, snapshot.name, snapshot.extended);
   if (!made) return made.error();
   if (snapshot.extended) {
     op.tx.counters().trees.needs_level_10 = true;
@@ -147,6 +149,7 @@ Reply apply_command(Transaction& tx, const MakeSnapshots& make) {
   MutationReply reply;
   ShownSlots shown(tx);
   std::optional<LockCounts> locks;
+  std::vector<ChangeBatch::Snapshot> taken;
   for (uint32_t i = 0; i < make.directories.size(); ++i) {
     const TreeRecord* tree = tx.trees.find(make.directories[i]);
     if (!tree || tree->schedule.every_ms == 0) continue;
@@ -158,10 +161,16 @@ Reply apply_command(Transaction& tx, const MakeSnapshots& make) {
     if (made) {
       shown.assign(tx.snapshots.edit(*made % kSnapshotSlots), *made);
       lock_by_policy(tx, *made, policy, locks);
+      taken.push_back({make.directories[i], make.name});
       continue;
     }
     tx.rollback();
     reply.refusals.push_back({i, static_cast<uint16_t>(made.code()), made.error().context});
+  }
+  if (tx.counters().trees.change_lists > 0) {
+    ChangeBatch changes(tx, {});
+    changes.add_snapshots(taken);
+    changes.write();
   }
   return ReplyBody{std::move(reply)};
 }

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "master/namespace/changes/change_lists.h"
 #include "master/namespace/machine.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/trees/accounts.h"
@@ -15,7 +16,7 @@ namespace {
 
 constexpr uint32_t kIndexedAtOnce = 1024;
 constexpr uint32_t kCountedAtOnce = 8192;
-constexpr uint32_t kDroppedAtOnce = 512;  // versions, entries of the trash, or links of clones
+constexpr uint32_t kDroppedAtOnce = 512;  // versions, entries of the trash, links of clones, or records of changes
 
 // The oldest first, because that frees the most space.
 void continue_deleting(Transaction& tx) {
@@ -54,6 +55,7 @@ Reply apply_command(Transaction& tx, const TendTrees& tend) {
   if (trees.trash_entries > 0 && (trees.trash_from_ms <= tx.counters().log_time_ms || tend.trash_bytes > 0))
     purge_trash(tx, tend.trash_bytes, kDroppedAtOnce);
   if (trees.clone_links > 0 && trees.unfilled == 0) drop_clone_links(tx);
+  expire_records(tx, kDroppedAtOnce);
   return ReplyBody{EmptyReply{}};
 }
 

@@ -33,7 +33,9 @@ Subtree subtree_of(const RecordReader& records, InodeId directory, std::string p
                                .owner_snapshots = tree.owner_snapshots,
                                .trash_limit_ms = tree.trash_limit_ms},
                   .snapshots = tree.named};
-  if (exported || tree.claim || !tree.pins.empty()) subtree.settings.directory = directory;
+  const ChangeList* list = records.change_lists.find(directory);
+  if (exported || tree.claim || !tree.pins.empty() || (list != nullptr && list->on))
+    subtree.settings.directory = directory;
   if (tree.schedule.every_ms != 0) subtree.settings.schedule = tree.schedule;
   if (tree.rate.any()) {
     subtree.settings.bytes_per_second = tree.rate.bytes_per_second;
@@ -69,6 +71,9 @@ Result<TreeInfoReply> read_subtrees(const RecordReader& records, const TreeInfoR
   const std::set<InodeId> exported = exported_after(records, request.after);
   std::set<InodeId> directories = trees_after(records, request.after);
   directories.insert(exported.begin(), exported.end());
+  records.change_lists.each([&](InodeId directory, const ChangeList& list) {
+    if (list.on && directory.value > request.after) directories.insert(directory);
+  });
   for (InodeId directory : directories | std::views::take(kSubtreesLookedAtMax)) {
     if (bytes >= kSubtreePageBytes) break;
     reply.next = directory.value;

@@ -26,12 +26,14 @@ static void visit(auto& io, TreeCounters& v) {
   io(v.name_index, v.index_next, v.indexed, v.last_epoch, v.deleting, v.counting, v.rules_version, v.trash_trees,
      v.limited_trees, v.limited_owners, v.trash_entries, v.trash_stored_bytes, v.trash_from_ms, v.unfilled, v.fill_from,
      v.clone_links);
-  const bool rated = v.rated_trees != 0 || v.last_lock_ms != 0;
+  const bool since_locks = v.last_lock_ms != 0 || v.change_lists != 0;
+  const bool rated = v.rated_trees != 0 || since_locks;
   if (io.has_more(v.upgraded || rated)) io(v.upgraded, v.trash_index, v.trash_index_next, v.trash_from_index);
   if (io.has_more(v.had_claims || v.keeps_links || rated)) io(v.had_claims);
   if (io.has_more(v.keeps_links || rated)) io(v.keeps_links);
   if (io.has_more(rated)) io(v.rated_trees);
-  if (io.has_more(v.last_lock_ms != 0)) io(v.last_lock_ms);
+  if (io.has_more(since_locks)) io(v.last_lock_ms);
+  if (io.has_more(v.change_lists != 0)) io(v.change_lists);
 }
 static void visit(auto& io, KeepRule& v) {
   io(v.for_ms, v.every_ms);
@@ -153,6 +155,11 @@ static void visit(auto& io, FillRecord& v) {
 }
 static void visit(auto& io, BlockRecord& v) {
   io(v.high_bits);
+}
+static void visit(auto& io, ChangeList& v) {
+  io.fixed(v.id, v.complete_since, v.last_time);
+  io(v.on, v.rule.keep_ms, v.rule.max_bytes, v.earlier.keep_ms, v.earlier.max_bytes, v.earlier_below, v.first, v.next,
+     v.bytes, v.first_ms, v.short_until_ms);
 }
 
 template <class Record>

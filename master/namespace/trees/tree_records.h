@@ -13,6 +13,7 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/proto/messages.h"
+#include "master/namespace/changes/change_list.h"
 
 namespace cairn {
 
@@ -74,9 +75,12 @@ struct TreeCounters {
   bool keeps_links = false;       // KeepRemovedLinks was applied
   uint64_t rated_trees = 0;       // directories with a rate limit
   uint64_t last_lock_ms = 0;      // log time when a snapshot last got a lock; 0: never
+  uint64_t change_lists = 0;      // those that are on
 
   bool indexes_trash() const { return trash_index == TrashIndex::kClearing || trash_index == TrashIndex::kBuilding; }
-  TreeRules rules() const { return {rules_version, trash_trees > 0, limited_trees > 0, limited_owners > 0}; }
+  TreeRules rules() const {
+    return {rules_version, trash_trees > 0, limited_trees > 0, limited_owners > 0, change_lists > 0};
+  }
   bool operator==(const TreeCounters&) const = default;
 };
 
@@ -254,6 +258,7 @@ struct TreeTables {
   std::map<uint64_t, SnapshotRecord> snapshots;
   std::map<AccountId, AccountRecord> accounts;
   std::map<uint64_t, BlockRecord> blocks;
+  std::map<InodeId, ChangeList> change_lists;
 };
 
 // The parts of an inode record that this header adds.
@@ -278,6 +283,7 @@ struct InodeExtras {
   X(TrashPlace)               \
   X(FillRecord)               \
   X(BlockRecord)              \
+  X(ChangeList)               \
   X(InodeExtras)
 #define CAIRN_DECLARE_RECORD(type)   \
   std::string encode(const type& r); \

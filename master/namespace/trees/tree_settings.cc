@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "master/namespace/changes/change_lists.h"
 #include "master/namespace/trees/accounts.h"
 
 namespace cairn {
@@ -71,6 +72,7 @@ void put_tree(Transaction& tx, InodeId directory, TreeRecord tree) {
 
 void forget_tree(Transaction& tx, InodeId directory) {
   erase_account(tx, {AccountKind::kTree, directory.value});
+  turn_list_off(tx, directory);
   const TreeRecord* tree = tx.trees.find(directory);
   if (!tree) return;
   TreeRecord rest;

@@ -21,7 +21,7 @@ bool owners_may_snapshot(const RecordReader& records, InodeId directory);
 // Writes the record, or erases it if it has no settings, claim, snapshots or mirrors.
 void put_tree(Transaction& tx, InodeId directory, TreeRecord tree);
 TreeRecord tree_of(const RecordReader& records, InodeId directory);
-// Call this when a directory is removed. Drops its settings and its account.
+// Call this when a directory is removed. Drops its settings and its account, and turns its list of changes off.
 void forget_tree(Transaction& tx, InodeId directory);
 
 // The path of a directory below `top`, like "a/b/"; empty for `top` itself. Removed directories in the trash have the

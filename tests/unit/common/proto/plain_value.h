@@ -81,6 +81,9 @@ inline void randomize(ClaimChange& value, Random& random) {
 inline void randomize(MirrorChange& value, Random& random) {
   value = static_cast<MirrorChange>(1 + random.below(13));
 }
+inline void randomize(ChangeKind& value, Random& random) {
+  value = static_cast<ChangeKind>(1 + random.below(8));
+}
 inline void randomize(Encryption& value, Random& random) {
   value = static_cast<Encryption>(random.below(3));
 }

@@ -1,0 +1,10 @@
+# Answers the readers of lists of changes.
+cairn_library(master_changes
+  SOURCES
+    change_page.cc
+    change_readers.cc
+    change_view.cc
+    list_status.cc
+    read_start.cc
+    reader_rights.cc
+  DEPS cairn::master_core cairn::master_sessions cairn::master_namespace cairn::runtime cairn::base)

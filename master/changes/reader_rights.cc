@@ -1,0 +1,52 @@
+#include "master/changes/reader_rights.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "common/namespace/actor.h"
+
+namespace cairn {
+namespace {
+
+bool user_may(const User& user, std::vector<uint32_t> groups, const Attributes& directory, const PosixAcl* acl,
+              uint32_t wanted) {
+  const std::optional<Actor> actor =
+      Actor::of({.squash = ExportRule::Squash::kAll, .uid = user.uid, .gid = user.gid, .groups = std::move(groups)});
+  return user.admin || (actor && actor->may(directory, acl, wanted));
+}
+
+}  // namespace
+
+// Both the mount's kernel and the masters must allow it. A user is worst off in exactly one group that is excluded.
+bool ReaderRights::may(const ChangeRecord::Directory& directory, uint32_t wanted) const {
+  const Attributes attributes{
+      .type = FileType::kDirectory, .mode = directory.mode, .uid = directory.uid, .gid = directory.gid};
+  const Result<PosixAcl> decoded = directory.acl.empty() ? PosixAcl() : PosixAcl::decode(directory.acl);
+  if (!decoded) return is_admin();
+  const PosixAcl* acl = directory.acl.empty() ? nullptr : &*decoded;
+  const User& local = request_.local_user;
+  if (!user_may(request_.user, request_.user.groups, attributes, acl, wanted) ||
+      !user_may(local, local.groups, attributes, acl, wanted))
+    return false;
+  if (!request_.groups_unknown) return true;
+  const auto may_in = [&](uint32_t group) { return user_may(local, {group}, attributes, acl, wanted); };
+  return may_in(directory.gid) && std::ranges::all_of(decoded->entries(), [&](const PosixAcl::Entry& entry) {
+           return entry.tag != PosixAcl::Tag::kGroup || may_in(entry.id);
+         });
+}
+
+bool ReaderRights::may_pass(const ChangeRecord::Directory& directory) const {
+  return may(directory, kMayExecute);
+}
+
+bool ReaderRights::may_list(const ChangeRecord::Directory& directory) const {
+  return may(directory, kMayRead) && may_pass(directory);
+}
+
+bool ReaderRights::is_author(uint32_t uid) const {
+  return uid != kUnknownUser && uid == request_.local_user.uid;
+}
+
+}  // namespace cairn

@@ -1,0 +1,35 @@
+#include "master/service/change_service.h"
+
+#include <utility>
+#include <variant>
+
+#include "master/changes/list_status.h"
+
+namespace cairn {
+
+void ChangeService::complete(MutateRequest& request, const RpcConnection& connection) const {
+  const bool has_lists = core_.machine().counters().trees.change_lists > 0;
+  request.certificate = has_lists ? connection.certificate_name() : std::string();
+  if (auto* set = std::get_if<SetChangeListOp>(&request.op)) set->total_max_bytes = total_max_bytes_;
+}
+
+Task<Result<ChangeListsReply>> ChangeService::describe(ChangeListsRequest request, const RpcConnection& connection) {
+  const ClientRights::ClientRef client = rights_.restricted(connection);
+  if (client) ClientRights::limit(*client, request.user);
+  return describe_change_lists(&core_, client ? nullptr : &sessions_, std::move(request));
+}
+
+// The exports may change while the reader waits. It then repeats its request.
+Task<Result<ReadChangesReply>> ChangeService::read(ReadChangesRequest request, RpcRequest rpc) {
+  const ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
+  request.local_user = request.user;
+  if (client) ClientRights::limit(*client, request.user);
+  if (request.user.uid == kUnknownUser && !request.user.admin)
+    co_return Error(ErrorCode::kPermission, "this client's exports map you to different users: use another client");
+  ExportedTops exports = client ? ExportedTops(ClientRights::exported(*client)) : std::nullopt;
+  Result<ReadChangesReply> reply = co_await readers_.read(std::move(request), std::move(exports), rpc.deadline);
+  if (client != rights_.restricted(*rpc.connection)) co_return Error(ErrorCode::kAgain, "the exports have changed");
+  co_return reply;
+}
+
+}  // namespace cairn
