@@ -111,7 +111,7 @@ struct ListedChange {
   nameUnknown @9 :Bool;           # `path` is only that of the file's directory
   path @10 :Data;                 # relative to the directory of the request, which is "."
   from @11 :Data $omitDefault;    # moved: the previous path
-  text @12 :Data $omitDefault;    # snapshot: its name; gap: the reason
+  text @12 :Data $omitDefault;    # snapshot: its name; gap: the reason; with nameUnknown: the command sets the present path
 }
 
 struct ReadChangesRequest {
@@ -129,6 +129,7 @@ struct ReadChangesRequest {
   waitMs @7 :UInt32;              # how long the leader may wait for a change
   groupsUnknown @8 :Bool;         # the user may be in further groups, which could exclude that user
   localUser @9 :Trees.User;       # set by the leader: `user` before an export has mapped it
+  hasReadRest @10 :Bool;          # the previous reply had `isRest`, and reached its `end`
 }
 
 struct ReadChangesReply {
@@ -136,4 +137,5 @@ struct ReadChangesReply {
   authors @1 :List(ChangeAuthor);
   next @2 :ChangePosition;
   end @3 :UInt64;                 # the number that the list's next record will get
+  isRest @4 :Bool;                # this list no longer records the directory
 }

@@ -35,6 +35,7 @@ std::string subject_text(const ListedChange& change) {
   const std::string path = shell_word(change.path + slash);
   if (change.kind == ChangeKind::kSnapshot) return shell_word(change.text) + " of " + path;
   if (change.kind == ChangeKind::kMoved) return shell_word(change.from + slash) + " -> " + path;
+  if (change.name_unknown && !change.text.empty()) return shell_word(change.text) + " (present name)";
   if (change.name_unknown) return fmt::format("(inode {} in {})", change.inode.value, shell_word(change.path + '/'));
   if (!change.with_content) return path;
   return path + (change.type == FileType::kDirectory ? " (tree)" : " (with data)");
@@ -74,7 +75,7 @@ void ChangePrinter::print_object(const ListedChange& change, const ChangeAuthor&
     print_json(std::move(line));
     return;
   }
-  line["path"] = change.name_unknown ? boost::json::value() : boost::json::value(change.path);
+  line["path"] = text_or_null(change.name_unknown ? change.text : change.path);
   if (change.name_unknown) line["directory"] = change.path;
   if (change.kind == ChangeKind::kMoved) line["from"] = change.from;
   if (change.kind == ChangeKind::kSnapshot) line["snapshot"] = change.text;

@@ -84,7 +84,7 @@ Result<ListedPage> read_change_page(const Machine& machine, const ReadChangesReq
                                     const ExportedTops& exports) {
   Result<ReadStart> start = find_start(machine, request);
   if (!start) return start.error();
-  ReadChangesReply reply{.next = start->position, .end = start->list.next};
+  ReadChangesReply reply{.next = start->position, .end = start->list.next, .is_rest = start->end.has_value()};
   if (start->end && start->gap.empty() && reply.next.record == reply.end) return *start->end;
   PageFiller page(reply);
   if (!start->gap.empty()) page.add_gap(start->gap, start->list.complete_since);

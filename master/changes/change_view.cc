@@ -9,12 +9,14 @@ namespace cairn {
 namespace {
 
 // A change of the watched directory itself, or of one above it. After a move, the directory may have been outside of
-// the list's tree for a while, so the reader must list it again.
+// the list's tree for a while, so the reader must list it again. So must a reader that has known an earlier
+// directory at this path.
 std::optional<ListedChange> show_own(const ChangeRecord::Item& item, ListedChange change, bool is_shown) {
   const bool has_moved = item.kind == ChangeKind::kMoved || item.with_content;
   if (!is_shown && !(has_moved && item.place.directory != 0)) return std::nullopt;
   change.path = ".";
   change.replaced = {};
+  if (item.kind == ChangeKind::kCreated) change.with_content = true;
   if (!has_moved) return change;
   change.with_content = item.place.directory != 0;
   change.kind = change.with_content ? ChangeKind::kCreated : ChangeKind::kRemoved;

@@ -23,6 +23,7 @@ struct WantedSnapshot {
 struct Located {
   ReadStart start;
   std::optional<WantedSnapshot> snapshot;
+  std::optional<int64_t> off_since;  // the reader has finished a list that was turned off then
 };
 
 Error no_list(bool directory_exists) {
@@ -91,9 +92,11 @@ Result<Located> locate(const RecordReader& records, const ReadChangesRequest& re
   const int64_t since = found.snapshot ? found.snapshot->created : request.since.value_or(INT64_MAX);
   const InodeId best = best_list(records, start.above, since);
   const InodeId own = continues ? list_with_id(records, start.above, request.after.list) : InodeId();
-  const bool has_rest = own && request.after.record < records.change_lists.find(own)->next;
+  const bool has_rest = own && !request.has_read_rest && request.after.record < records.change_lists.find(own)->next;
   start.top = has_rest || is_recording(records, start.above, own) ? own : best;
   if (!start.top) return no_list(exists);
+  if (own && own != start.top && !records.change_lists.find(own)->on)
+    found.off_since = records.change_lists.find(own)->last_time;
   start.list = *records.change_lists.find(start.top);
   if (!is_recording(records, start.above, start.top)) start.end = no_list(exists);
   if (start.end && continues && !has_rest) return *start.end;
@@ -176,6 +179,10 @@ Result<ReadStart> find_start(const Machine& machine, const ReadChangesRequest& r
   const std::optional<int64_t> since = found->snapshot ? found->snapshot->created : request.since;
   if (request.after.list != 0) {
     continue_after(start, request.after);
+    const Result<uint64_t> first =
+        found->off_since ? first_record_since(machine, start, *found->off_since) : start.position.record;
+    if (!first) return first.error();
+    start.position.record = *first;
   } else if (since && *since < start.list.complete_since) {
     start.position.record = start.list.first;
     start.gap = "the list begins later than requested: see 'cairn changes get'";

@@ -87,6 +87,19 @@ def changes_name_their_path_user_and_program(cluster):
     assert_consistent(cluster)
 
 
+def a_reader_learns_that_its_directory_is_another_one(cluster):
+    mount, = start(cluster)
+    for name in ("hot", "cold"):
+        cairn("changes", "on", make_directory(f"{mount}/{name}"))
+    link = f"{cluster.folder}/link"
+    os.symlink(make_directory(f"{mount}/hot/in"), link)
+    follower = Follower(cluster, link)
+    run(["sh", "-c", "rmdir hot/in; mkdir hot/in"], cwd=mount)
+    assert [(one["path"], one["tree"]) for one in follower.changes()] == [(".", True)]
+    run(["sh", "-c", f"mv hot/in cold; mkdir hot/later cold/in/new; ln -sfn {mount}/cold/in {link}"], cwd=mount)
+    assert '"path":"new"' in refused("changes are missing", *follower.words, status=GAP)
+
+
 def users_see_only_what_they_can_list(cluster):
     mount, = start(cluster)
     cairn("changes", "on", mount)
@@ -123,7 +136,7 @@ def a_running_watch_survives_restarts(cluster):
         # The writer's mount does not know this name, so the command must find it.
         os.rename(f"{reader.path}/t/log", f"{reader.path}/t/log.1")
         log.write(b"more")
-        wait_for("the write", lambda: any(" written log.1 " in line for line in lines()))
+        wait_for("the write", lambda: any(" written log.1 (present name) " in line for line in lines()))
         log.close()
         run(["rm", "-r", top])
         assert command.wait(PATIENCE) == 1 and lines()[-1].endswith("the directory was removed"), lines()
@@ -147,5 +160,5 @@ def a_stopped_reader_gets_one_gap(cluster):
 
 
 if __name__ == "__main__":
-    main([changes_name_their_path_user_and_program, users_see_only_what_they_can_list, a_running_watch_survives_restarts,
-          a_stopped_reader_gets_one_gap])
+    main([changes_name_their_path_user_and_program, a_reader_learns_that_its_directory_is_another_one, users_see_only_what_they_can_list,
+          a_running_watch_survives_restarts, a_stopped_reader_gets_one_gap])

@@ -17,7 +17,11 @@ Result<ReadChangesReply> ChangeWatch::next() {
   had_gap_ = had_gap_ || std::ranges::count(page->changes, ChangeKind::kGap, &ListedChange::kind) > 0;
   if ((once_ || had_gap_) && (!end_ || page->next.list != request_.after.list)) end_ = page->end;
   is_current_ = page->next.record >= page->end;
-  request_ = {.after = page->next, .wait_ms = is_current_ && !end_ ? kWatchWaitMs : 0};
+  // Only the next page tells whether another list goes on.
+  if (page->is_rest && !had_gap_) end_.reset();
+  request_ = {.after = page->next,
+              .wait_ms = is_current_ && !end_ && !once_ ? kWatchWaitMs : 0,
+              .has_read_rest = page->is_rest && is_current_};
   return page;
 }
 

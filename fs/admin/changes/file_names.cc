@@ -31,14 +31,13 @@ bool is_name_of(int directory, const std::string& name, InodeId file) {
 
 std::string FileNames::name_in(int directory, Listing& listing, InodeId file) {
   const auto known = listing.names.find(file);
-  const bool is_valid =
-      known != listing.names.end() && (known->second.empty() || is_name_of(directory, known->second, file));
+  const bool is_valid = known != listing.names.end() && is_name_of(directory, known->second, file);
   if (!is_valid && listing.page != page_) {
     listing = {.names = names_by_inode(directory), .page = page_};
     names_ += listing.names.size();
   }
-  ++names_;
-  return listing.names[file];
+  const auto found = listing.names.find(file);
+  return found == listing.names.end() ? std::string() : found->second;
 }
 
 void FileNames::complete(const MountedDirectory& top, std::vector<ListedChange>& page) {
@@ -52,8 +51,7 @@ void FileNames::complete(const MountedDirectory& top, std::vector<ListedChange>&
     const Result<MountedDirectory> directory = top.below(change.path);
     const std::string name = directory ? name_in(directory->descriptor(), listings_[change.path], change.inode) : "";
     if (name.empty()) continue;
-    change.path = change.path == "." ? name : change.path + '/' + name;
-    change.name_unknown = false;
+    change.text = change.path == "." ? name : change.path + '/' + name;
   }
 }
 

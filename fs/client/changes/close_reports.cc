@@ -54,11 +54,13 @@ std::vector<InodeId> CloseReports::take_committed() {
   std::erase_if(waiting_, [&](InodeId id) {
     Inode& file = inodes_.get(id);
     const FileWriter* writer = file.writer();
-    if (!origins_.is_on() || file.data_lost || file.incomplete || (writer != nullptr && writer->open())) {
+    if (!origins_.is_on() || file.incomplete || (writer != nullptr && writer->open())) {
       forget(file);
       return true;
     }
-    if (committed.size() == kClosedFilesMax || (writer != nullptr && writer->uncommitted())) return false;
+    // The masters must know a new name before a report uses it.
+    if (committed.size() == kClosedFilesMax || file.in_journal || (writer != nullptr && writer->uncommitted()))
+      return false;
     file.close_report = CloseReport::kSent;
     committed.push_back(id);
     return true;
