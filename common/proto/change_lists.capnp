@@ -40,6 +40,14 @@ struct SetChangeListOp {
   totalMaxBytes @5 :UInt64;       # set by the leader: limits.change_lists
 }
 
+struct ChangePosition {
+  # The place between two changes.
+
+  list @0 :UInt64;                # random, and new after a recovery; 0: no position
+  record @1 :UInt64;
+  item @2 :UInt32;                # so many changes of the record precede it
+}
+
 struct ChangeListInfo {
   path @0 :Data;                  # from the root of the cluster; empty: the directory was removed
   on @1 :Bool;
@@ -47,6 +55,8 @@ struct ChangeListInfo {
   maxBytes @3 :UInt64;
   bytes @4 :UInt64;
   completeSince @5 :Int64;
+  directory @6 :UInt64 $as("InodeId");
+  end @7 :ChangePosition;
 }
 
 struct ChangeListsRequest {
@@ -82,14 +92,6 @@ enum ChangeKind {
   gap @8;                         # changes are missing
 }
 
-struct ChangePosition {
-  # The place between two changes.
-
-  list @0 :UInt64;                # random, and new after a recovery; 0: no position
-  record @1 :UInt64;
-  item @2 :UInt32;                # so many changes of the record precede it
-}
-
 struct ChangeAuthor {
   uid @0 :UInt32 = 0xffffffff;    # as in Origin
   program @1 :Data;
@@ -112,6 +114,8 @@ struct ListedChange {
   path @10 :Data;                 # relative to the directory of the request, which is "."
   from @11 :Data $omitDefault;    # moved: the previous path
   text @12 :Data $omitDefault;    # snapshot: its name; gap: the reason; with nameUnknown: the command sets the present path
+  directory @13 :UInt64 $as("InodeId");  # that contains `path`; 0 for "."
+  fromDirectory @14 :UInt64 $as("InodeId");
 }
 
 struct ReadChangesRequest {

@@ -10,6 +10,8 @@
 #include "fs/cli/exit_status.h"
 #include "fs/cli/mount_words.h"
 #include "fs/cli/output.h"
+#include "fs/mount/replay/helper_main.h"
+#include "fs/mount/replay/helper_protocol.h"
 
 namespace cairn {
 
@@ -96,6 +98,7 @@ void keep_words_literal(CLI::App& app, std::vector<std::string>& words) {
 }  // namespace cairn
 
 int main(int argc, char** argv) {
+  if (argc == 1 && std::string_view(argv[0]) == cairn::helper_protocol::kHelperName) return cairn::run_inotify_helper();
   CLI::App app("Cairn: a distributed filesystem. Try it with 'cairn local up --mount DIRECTORY'.", "cairn");
   app.set_version_flag("--version", "cairn " + std::string(cairn::version()));
   app.failure_message(cairn::explain_usage);

@@ -228,6 +228,10 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
     return take_nearness(mount.client, option);
   } else if (option == "restart" || option == "norestart") {
     mount.restart = option == "restart";
+  } else if (option == "inotify" || option == "inotify=all") {
+    mount.inotify = option == "inotify" ? InotifyMode::kWatched : InotifyMode::kAll;
+  } else if (option == "noinotify") {
+    mount.inotify = InotifyMode::kOff;
   } else if (option == "acl" || option == "noacl") {
     mount.kernel.acls = option == "acl";
   } else if (option == "kernel=6.1") {

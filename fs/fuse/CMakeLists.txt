@@ -46,6 +46,13 @@ cairn_library(fuse
     read_answers.cc
     callers/removers.cc
     caches/rename_races.cc
+    replay/change_replay.cc
+    replay/list_readers.cc
+    replay/event_replay.cc
+    replay/replay_gate.cc
+    replay/replay_queue.cc
+    replay/replay_request.cc
+    replay/replay_rules.cc
     reply.cc
     requests.cc
     caches/size_notices.cc

@@ -11,6 +11,7 @@
 
 #include "common/base/log.h"
 #include "fs/fuse/read_answers.h"
+#include "fs/fuse/replay/event_replay.h"
 #include "fs/fuse/requests.h"
 
 namespace cairn {
@@ -63,6 +64,10 @@ FuseServer::FuseServer(World& world, FileSystem& file_system, const Options& opt
   inodes_.keep_in(*memory_);
   directories_.keep_in(*memory_, inodes_);
   file_system.set_kernel_caches(&notifier_);
+  if (options.replayer == nullptr) return;
+  memory_->require_format(kStateFormatOfReplays);
+  replay_ = std::make_unique<EventReplay>(world, requests_->mount(), channel_, *memory_, *options.replayer,
+                                          options.inotify, options.root_path);
 }
 
 FuseServer::~FuseServer() = default;
@@ -110,6 +115,7 @@ Result<void> FuseServer::take_over(KeptRequests::Blame blame) {
     process();
   notifier_.forget_inherited([this](InodeId inode) { return file_system_.has_lease(inode); });
   file_system_.kernel_is_served();
+  if (replay_) replay_->begin(/*has_taken_over=*/true);
   return {};
 }
 
@@ -126,6 +132,7 @@ void FuseServer::set_root(InodeId root) {
 void FuseServer::process() {
   if (channel_.header().opcode == FUSE_INTERRUPT)
     return requests_->gate().interrupted(channel_.argument<fuse_interrupt_in>().unique);
+  if (replay_ && replay_->takes_request()) return;
   fuse_buf buffer{};
   buffer.mem = channel_.message();
   buffer.size = channel_.message_bytes();
@@ -145,6 +152,7 @@ Result<FuseServer::Served> FuseServer::serve() {
       memory_->put(init_, KeptInit{}, channel_.agreed_init());
       memory_->commit();
       features_agreed();
+      if (replay_) replay_->begin(/*has_taken_over=*/false);
     }
   }
   return Served::kSome;
@@ -156,14 +164,17 @@ void FuseServer::when_open(std::function<void()> callback) {
 
 void FuseServer::collect() {
   requests_->collect();
+  if (replay_) replay_->collect();
 }
 
 void FuseServer::abandon() {
+  replay_.reset();
   requests_.reset();
 }
 
 Task<void> FuseServer::stop() {
   file_system_.callers_are_gone();
+  if (replay_) co_await replay_->stop();
   co_await requests_->stop();
   co_await notifier_.stop();
 }

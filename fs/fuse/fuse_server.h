@@ -16,12 +16,14 @@
 #include "fs/fuse/kernel_channel.h"
 #include "fs/fuse/kernel_features.h"
 #include "fs/fuse/open_directory.h"
+#include "fs/fuse/replay/replayer.h"
 
 struct fuse_session;
 
 namespace cairn {
 
 class ReadAnswers;
+class EventReplay;
 
 class FuseServer {
  public:
@@ -39,6 +41,8 @@ class FuseServer {
     uint32_t threads = 4;  // see ReadAnswers
     uint32_t thread_bytes_min = 128 * kKiB;
     std::shared_ptr<StateMemory> memory = std::make_shared<StateMemory>();  // that of the file system
+    Replayer* replayer = nullptr;  // must outlive the server; null: no process of this mount has had one
+    InotifyMode inotify = InotifyMode::kOff;
   };
   // Registers with `file_system` to invalidate this kernel's caches. `give_up` is called when a notification is stuck:
   // the connection must then be ended.
@@ -104,6 +108,7 @@ class FuseServer {
   OpenDirectories directories_;
   Notifier notifier_;
   std::unique_ptr<Requests> requests_;
+  std::unique_ptr<EventReplay> replay_;  // may be null
   bool agreed_ = false;
 };
 

@@ -116,7 +116,7 @@ void KeptRequests::pretend(std::string_view message) {
 
 // ---------------------------------------------------------------- answering
 
-ssize_t KeptRequests::answer(KernelDevice& device, const iovec* pieces, int count) {
+ssize_t KeptRequests::answer(KernelDevice& device, const iovec* pieces, int count, bool without_effect) {
   const auto& head = *static_cast<const fuse_out_header*>(pieces[0].iov_base);
   const bool recorded = answering_(head.unique);
   bool changes = false;
@@ -130,7 +130,7 @@ ssize_t KeptRequests::answer(KernelDevice& device, const iovec* pieces, int coun
     CHECK(!memory_.enabled());
   }
   // Without the record, a crash just before this answer would have repeated the change.
-  CHECK(recorded || head.error != 0 || !changes);
+  CHECK(recorded || head.error != 0 || !changes || without_effect);
   memory_.prepare(head.unique);
   const ssize_t sent = device.send(pieces, count);
   memory_.commit();

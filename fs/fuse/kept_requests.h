@@ -40,7 +40,8 @@ class KeptRequests {
   ssize_t receive(KernelDevice& device);
   // Makes this the current request, without keeping it.
   void pretend(std::string_view message);
-  ssize_t answer(KernelDevice& device, const iovec* pieces, int count);
+  // `without_effect`: the request has changed nothing, whatever it has asked for.
+  ssize_t answer(KernelDevice& device, const iovec* pieces, int count, bool without_effect = false);
   // For a request that changes nothing, instead of answer(). Its record stays in between.
   void before_answer_from_thread() { memory_.commit(); }
   void answered_from_thread(KernelDevice& device, uint64_t request);

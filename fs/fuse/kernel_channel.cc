@@ -3,6 +3,7 @@
 #include "fs/fuse/kernel_channel.h"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <fuse_lowlevel.h>
@@ -202,6 +203,13 @@ void KernelChannel::complete_init_answer(iovec* pieces, int count) {
   if (accepted2_ == 0 || pieces[1].iov_len < offsetof(fuse_init_out, flags2) + sizeof(uint32_t)) return;
   answer->flags |= FUSE_INIT_EXT;
   answer->flags2 |= accepted2_;
+}
+
+bool KernelChannel::answer_without_effect(uint64_t request, int error, std::string_view body) {
+  fuse_out_header head{.len = static_cast<uint32_t>(sizeof head + body.size()), .error = -error, .unique = request};
+  std::string bytes(body);
+  const std::array<iovec, 2> pieces{{{&head, sizeof head}, {bytes.data(), bytes.size()}}};
+  return requests_.answer(*device_, pieces.data(), body.empty() ? 1 : 2, /*without_effect=*/true) > 0;
 }
 
 // libfuse requires this hook, but receive() does the reading.

@@ -78,6 +78,9 @@ class KernelChannel final : public KernelNotifications {
   // The data of the WRITE. Call it once.
   Buffer take_written() { return requests_.take_written(); }
 
+  // Answers a request that libfuse has not got. False if the kernel no longer wants the answer.
+  bool answer_without_effect(uint64_t request, int error, std::string_view body = {});
+
   // Requests the features that libfuse knows. complete_init_answer() adds the others.
   void agree(fuse_conn_info& connection) const;
 

@@ -44,6 +44,7 @@ class Requests {
   static fuse_lowlevel_ops callbacks();
 
   RequestGate& gate() { return gate_; }
+  fuse_ops::Mount& mount() { return mount_; }
   // Updates the gauges.
   void collect();
   Task<void> stop() { return tasks_.stop(); }

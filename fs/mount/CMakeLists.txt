@@ -15,6 +15,11 @@ cairn_library(mount
     run_mount.cc
     session.cc
     user_mount.cc
+    replay/helper_main.cc
+    replay/helper_process.cc
+    replay/real_replayer.cc
+    replay/replayed_calls.cc
+    replay/watch_scan.cc
     restart/holder.cc
     restart/kept_credentials.cc
     restart/mount_keeper.cc

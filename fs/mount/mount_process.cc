@@ -177,6 +177,9 @@ Task<Result<void>> MountProcess::start() {
 
 Task<Result<void>> MountProcess::mount_new() {
   if (signals_ > 0) co_return Error(ErrorCode::kCancelled, "stopped by a signal");
+  if (options_.inotify != InotifyMode::kOff && options_.client.read_only)
+    co_return Error(ErrorCode::kInvalid,
+                    "the kernel raises no events for 'inotify' with 'ro': use a read-only bind mount");
   Result<InodeId> root = options_.subdir.empty() ? kRootInode : kUnknownRoot;
   if (file_system_->session()) {
     root = co_await find_root(file_system_.get(), options_.subdir);
@@ -225,6 +228,7 @@ Result<void> MountProcess::open_memory() {
       StateMemory::open(guardian_.memory(), [this](uint64_t request) { return inherited_device_->awaits(request); });
   if (!opened) return opened.error();
   client.memory = std::move(*opened);
+  options_.memory_file = guardian_.memory();
   if (!options_.succession) return {};
   std::vector<StateMemory::Found<KeptMount>> found = client.memory->take<KeptMount>();
   if (found.empty()) return Error(ErrorCode::kCorrupt, "the state of the previous process is damaged");

@@ -16,6 +16,7 @@
 #include "common/tls/tls_settings.h"
 #include "fs/client/file_system.h"
 #include "fs/fuse/kernel_features.h"
+#include "fs/fuse/replay/replayer.h"
 #include "fs/mount/restart/succession.h"
 
 namespace cairn {
@@ -46,6 +47,8 @@ struct MountOptions {
   // not notify the kernel.
   Duration conflict_time = std::chrono::seconds(5);
   KernelFeatures kernel;
+  InotifyMode inotify = InotifyMode::kOff;
+  int memory_file = -1;  // of `client.memory`; MountProcess sets it
   // The watchdog ends a mount whose event loop has not run for this long, unless it could replace the process; whole
   // seconds. By then its session with the masters has expired, which takes 10 s without a message.
   Duration loop_stands_at_most = std::chrono::seconds(15);

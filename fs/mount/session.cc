@@ -59,12 +59,19 @@ std::vector<std::string> libfuse_arguments(const MountOptions& options) {
   return {"cairn", "-o", list};
 }
 
+// The replayer of an earlier process may still make a call, even if this one has other options.
+std::unique_ptr<RealReplayer> replayer_for(RealWorld& world, const MountOptions& options) {
+  if (options.inotify == InotifyMode::kOff && options.client.memory->format() < kStateFormatOfReplays) return nullptr;
+  return std::make_unique<RealReplayer>(world, options.mountpoint, options.memory_file);
+}
+
 }  // namespace
 
 FuseSession::FuseSession(RealWorld& world, FileSystem& file_system, const MountOptions& options, InodeId root,
                          LoopWatch& watch)
     : world_(world),
       options_(options),
+      replayer_(replayer_for(world, options)),
       server_(world, file_system,
               {.features = options.kernel,
                .read_only = options.client.read_only,
@@ -76,7 +83,9 @@ FuseSession::FuseSession(RealWorld& world, FileSystem& file_system, const MountO
                .root_path = path_from_root(options.subdir),
                .pages = kernel_pages(),
                .threads = options.client.threads,
-               .memory = options.client.memory},
+               .memory = options.client.memory,
+               .replayer = replayer_.get(),
+               .inotify = options.inotify},
               [this] { give_up(); }),
       loop_(watch),
       agreed_(world.executor()),
@@ -95,6 +104,7 @@ Result<void> FuseSession::mount() {
   connection_ = KernelConnection(own->device_minor, options_.mountpoint);
   device_ = std::make_unique<DeviceFile>(world_, device(), loop_);
   device_->set_minor(own->device_minor);
+  if (replayer_) replayer_->set_minor(own->device_minor);
   Result<void> attached = device_->prepare();
   if (attached) attached = server_.attach(*device_, device());
   if (!attached) return attached;
@@ -107,6 +117,7 @@ Result<void> FuseSession::take_over(const Succession& succession, std::unique_pt
   connection_ = KernelConnection(files.device_minor, options_.mountpoint, files.control);
   device_ = std::move(device);
   device_->set_minor(files.device_minor);
+  if (replayer_) replayer_->set_minor(files.device_minor);
   KeptRequests::Blame blame = KeptRequests::Blame::kNone;
   if (succession.own_fault)
     blame = options_.client.starts_new_session ? KeptRequests::Blame::kAll : KeptRequests::Blame::kRequests;

@@ -13,6 +13,7 @@
 #include "fs/fuse/kernel_device.h"
 #include "fs/fuse/loop_watch.h"
 #include "fs/mount/kernel_connection.h"
+#include "fs/mount/replay/real_replayer.h"
 #include "fs/mount/run_mount.h"
 
 namespace cairn {
@@ -62,6 +63,7 @@ class FuseSession {
   RealWorld& world_;
   const MountOptions options_;
   std::unique_ptr<DeviceFile> device_;
+  std::unique_ptr<RealReplayer> replayer_;  // may be null
   FuseServer server_;
   std::unique_ptr<RealWorld::Watch> watch_;
   LoopWatch& loop_;

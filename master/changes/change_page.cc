@@ -13,7 +13,7 @@ namespace {
 constexpr size_t kScannedBytesMax = 256 * kKiB;
 // In the encoded reply, without their strings, but with the padding of those.
 constexpr size_t kReplyHeadBytes = 128;
-constexpr size_t kChangeBytes = 96;
+constexpr size_t kChangeBytes = 112;
 constexpr size_t kAuthorBytes = 96;
 
 class PageFiller {

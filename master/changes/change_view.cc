@@ -138,6 +138,7 @@ std::optional<ListedChange> ChangeView::show(const ChangeRecord::Item& item) {
   std::optional<std::string> path = path_of(item.place, item);
   if (!path) return std::nullopt;
   change.path = std::move(*path);
+  change.directory = directory_of(item.place);
   change.name_unknown = item.place.name.empty();
   return change;
 }
@@ -149,6 +150,7 @@ std::optional<ListedChange> ChangeView::show_move(const ChangeRecord::Item& item
   if (to && from) {
     change.path = std::move(*to);
     change.from = std::move(*from);
+    change.from_directory = directory_of(item.from);
   } else if (to) {
     change.kind = ChangeKind::kCreated;
     change.with_content = true;
@@ -160,6 +162,7 @@ std::optional<ListedChange> ChangeView::show_move(const ChangeRecord::Item& item
   } else {
     return std::nullopt;
   }
+  change.directory = directory_of(to ? item.place : item.from);
   return change;
 }
 

@@ -58,6 +58,9 @@ class ChangeView {
   // How far above the watched directory it is now.
   std::optional<size_t> height_of(InodeId directory) const;
   std::optional<std::string> path_of(const ChangeRecord::Place& place, const ChangeRecord::Item& item) const;
+  InodeId directory_of(const ChangeRecord::Place& place) const {
+    return record_->directories[place.directory - 1].inode;
+  }
   std::optional<ListedChange> show_snapshot(const ChangeRecord::Item& item, ListedChange change);
   std::optional<ListedChange> show_move(const ChangeRecord::Item& item, ListedChange change) const;
 

@@ -17,7 +17,7 @@ namespace {
 
 // The reply must fit into the ioctl of a command. The list that exceeds kInfoPageBytes is the last one.
 constexpr size_t kInfoPageBytes = 6000;
-constexpr size_t kInfoBytes = 80;  // without the path
+constexpr size_t kInfoBytes = 128;  // without the path
 constexpr size_t kListsLookedAtMax = 1024;
 constexpr size_t kOlderMountsMax = 10;
 constexpr size_t kMountNameBytesMax = 300;
@@ -34,8 +34,14 @@ class InfoPage {
     const bool exists = find_directory(records_, directory).has_value();
     std::string path = exists ? path_of(records_, directory).substr(0, kListedPathBytesMax) : "";
     bytes_ += kInfoBytes + path.size();
-    reply.lists.push_back(
-        {std::move(path), list->on, list->rule.keep_ms, list->rule.max_bytes, list->bytes, list->complete_since});
+    reply.lists.push_back({std::move(path),
+                           list->on,
+                           list->rule.keep_ms,
+                           list->rule.max_bytes,
+                           list->bytes,
+                           list->complete_since,
+                           directory,
+                           {list->id, list->next, 0}});
   }
 
   ChangeListsReply reply;

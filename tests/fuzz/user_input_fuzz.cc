@@ -21,6 +21,8 @@
 #include "fs/admin/setup/join_token.h"
 #include "fs/cli/mount_words.h"
 #include "fs/dashboard/history.h"
+#include "fs/fuse/replay/replay_request.h"
+#include "fs/mount/replay/watch_scan.h"
 #include "master/access/client_access.h"
 #include "tests/fuzz/readers.h"
 
@@ -53,8 +55,11 @@ void dump(std::string_view bytes) {
   (void)read_dump(source, [](std::string_view, std::string_view) { return Result<void>(); });
 }
 
-// Positions share this reader, so that the first bytes in the corpus keep their meaning.
+// Positions and watches share this reader, so that the first bytes in the corpus keep their meaning.
 void token(std::string_view text) {
+  std::set<uint64_t> watches;
+  add_watches(text, 1, watches);
+  (void)parse_replay_request(std::as_bytes(std::span(text)));
   if (const std::optional<ChangePosition> position = parse_position(text))
     CHECK(parse_position(position_text(*position)) == position);
   Result<JoinToken> once = decode_token(text);

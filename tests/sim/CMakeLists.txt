@@ -16,6 +16,7 @@ cairn_library(random_workload
     faults/passing_trouble.cc
     faults/table_damage.cc
     file_model.cc
+    kernel_events.cc
     kernel_history.cc
     kernel_locks.cc
     kernel_names.cc
@@ -84,6 +85,7 @@ cairn_test(sim_test
     own_changes_test.cc
     read_ahead_test.cc
     repair_test.cc
+    replays_test.cc
     reserved_test.cc
     restart_test.cc
     returned_server_test.cc
@@ -140,7 +142,8 @@ cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 30 LONG 70 ARG
 # Lists of changes: a reader follows the tree; and the whole list is compared with the tree after all kinds of faults.
 cairn_seeds_test(sim_changes_trees_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --trees --changes)
 cairn_seeds_test(sim_changes_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 60 ARGS --names --changes)
-cairn_seeds_test(sim_changes_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --kernel --restarts --names --changes)
+cairn_seeds_test(sim_changes_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --kernel --restarts --names --inotify)
+cairn_seeds_test(sim_inotify_seeds PROGRAM cairn_sim SEED 1 COUNT 8 LONG 60 ARGS --kernel --inotify)
 # Two clusters and a mirror.
 cairn_seeds_test(sim_mirror_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 80 ARGS --mirror)
 # A chunk is open in a dump, and deleted before the import.

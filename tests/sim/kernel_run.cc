@@ -71,6 +71,7 @@ RunResult run_kernel_seed(uint64_t seed, const WorkloadOptions& options) {
 KernelRun::KernelRun(uint64_t seed, const WorkloadOptions& options)
     : options_(options),
       has_submounts_(seed % 2 == 0),
+      inotify_(seed % 4 < 2 ? InotifyMode::kWatched : InotifyMode::kAll),
       random_(make_seeded_random(seed)),
       settings_(kernel_settings(seed)),
       cluster_(seed, [&] {
@@ -79,7 +80,8 @@ KernelRun::KernelRun(uint64_t seed, const WorkloadOptions& options)
         cluster.on_mount = [this](size_t mount, World& world, FileSystem& fs) {
           SimWatchdog* watchdog = options_.restarts ? &watchdogs_[mount] : nullptr;
           if (mounted_[mount].life == 0) mounted_[mount].life = ++lives_;
-          auto process = std::make_unique<KernelMount>(world, fs, *kernel(mount), watchdog);
+          auto process = std::make_unique<KernelMount>(world, fs, *kernel(mount), watchdog, false,
+                                                       options_.inotify ? inotify_ : InotifyMode::kOff);
           if (!watchdog || watchdog->process_lives()) mounted_[mount].process = process.get();
           mounted_[mount].served_at = now();
           return process;
@@ -127,6 +129,7 @@ Duration KernelRun::some(Duration most) {
 // ---- running
 
 void KernelRun::start_workers(size_t mount) {
+  if (options_.inotify && !std::exchange(mounted_[mount].watches, true)) watch_folders(mount);
   if (has_submounts_ && !std::exchange(mounted_[mount].uses_submount, true)) {
     SimNode& node = cluster_.kernel_node(mount);
     node.spawn(use_submount(&node, make_seeded_random(random_->next_u64()), [this] { return work_left(); }));
@@ -267,6 +270,7 @@ std::string KernelRun::at_end() {
     if (!failed() && options_.faults != 0) next_fault();
     if (now() > deadline) fail("the workers have not ended after 600 s");
   }
+  if (options_.inotify) check_last_events();
   wait_freed();
   if (cold_ && now() < calm_at_) run_for(calm_at_ - now() + 2s);  // a chunkserver may be down
   const Result<uint64_t> coded = cold_ && !failed() ? cold_->check_parts(false) : 0;

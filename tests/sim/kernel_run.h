@@ -150,6 +150,10 @@ class KernelRun {
   void names_seen(const CallPtr& call, const Register& target);
   void names_may_be_lost(size_t mount);
 
+  // kernel_events.cc
+  void watch_folders(size_t mount);
+  void check_last_events();
+
   // kernel_stores.cc
   Task<void> do_store(Worker& worker);
   void begin_store(const CallPtr& call, const FileHistoryPtr& file, FileHistory::Store store);
@@ -170,6 +174,7 @@ class KernelRun {
 
   const WorkloadOptions options_;
   const bool has_submounts_;
+  const InotifyMode inotify_;  // with --inotify
   std::unique_ptr<Random> random_;
   SimKernelSettings settings_;
   std::deque<SimWatchdog> watchdogs_;  // by mount, with --restarts
@@ -192,6 +197,7 @@ class KernelRun {
   uint64_t next_call_ = 1;
   struct Mounted {
     bool uses_submount = false;
+    bool watches = false;
     KernelMount* process = nullptr;
     uint64_t life = 0;     // counted over all kernels of all mounts
     bool stopped = false;  // for long, and has not replied since: its kernel may have old pages

@@ -82,6 +82,7 @@ struct WorkloadOptions {
   uint32_t faults = default_faults();
   bool copies = false;                          // also copy between files, on the servers
   bool names = false;                           // mounts change names locally (ClientOptions::names_local)
+  bool inotify = false;                         // with `changes` and kernels: the mounts replay them
   bool changes = false;                         // keep a list of changes, and check it
   bool restarts = false;                        // with kernels: the mounts' processes die often, and are replaced
   Duration bound{};                             // with kernels: limit for each call; zero: allows for faults

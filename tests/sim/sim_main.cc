@@ -29,6 +29,7 @@ struct Arguments {
   bool kernel = false;
   bool copies = false;
   bool changes = false;
+  bool inotify = false;
   bool names = false;
   bool trees = false;
   bool mirror = false;
@@ -74,14 +75,17 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
     fmt::print("  {}\n  again: cairn_sim --mirror --seed {} --masters {} --steps {} --faults {} --story\n",
                result.failure, seed, options.masters, options.operations, arguments.faults);
   } else if (!ok) {
-    fmt::print(
-        "  {}\n  again: cairn_sim {}{}{}{}--seed {} --masters {} --steps {} --faults {} --story\n", result.failure,
-        arguments.kernel   ? "--kernel "
-        : arguments.trees  ? "--trees "
-        : arguments.copies ? "--copies "
-                           : "",
-        arguments.names ? "--names " : "", arguments.restarts ? "--restarts " : "",
-        arguments.changes ? "--changes " : "", seed, result.masters, options.operations, fault_names(options.faults));
+    fmt::print("  {}\n  again: cairn_sim {}{}{}{}--seed {} --masters {} --steps {} --faults {} --story\n",
+               result.failure,
+               arguments.kernel   ? "--kernel "
+               : arguments.trees  ? "--trees "
+               : arguments.copies ? "--copies "
+                                  : "",
+               arguments.names ? "--names " : "", arguments.restarts ? "--restarts " : "",
+               arguments.inotify   ? "--inotify "
+               : arguments.changes ? "--changes "
+                                   : "",
+               seed, result.masters, options.operations, fault_names(options.faults));
   }
   std::fflush(stdout);
   return ok;
@@ -113,6 +117,7 @@ int run(int argc, char** argv) {
   app.add_flag("--names", arguments.names, "Mounts change names locally, and report to the masters afterwards");
   app.add_flag("--restarts", arguments.restarts, "With --kernel: replace the mounts' processes at random messages");
   app.add_flag("--changes", arguments.changes, "Keep a list of changes, and compare it with the tree");
+  app.add_flag("--inotify", arguments.inotify, "With --kernel: like --changes, and mounts replay them as events");
   app.add_flag("--copies", arguments.copies, "Also copy files to one another, without moving data");
   app.add_flag("--story", arguments.story, "Print each operation and fault, and what the programs log");
   app.add_flag("--trace", arguments.events, "Print each event of the simulator");
@@ -130,7 +135,8 @@ int run(int argc, char** argv) {
   options.events = arguments.events;
   options.masters = arguments.masters;
   options.copies = arguments.copies;
-  options.changes = arguments.changes;
+  options.changes = arguments.changes || arguments.inotify;
+  options.inotify = arguments.inotify;
   options.names = arguments.names;
   options.restarts = arguments.restarts;
   options.bound = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(arguments.bound));

@@ -30,7 +30,8 @@ class Kernels : public testing::Test {
   void start(std::array<SimKernelSettings, 2> settings, ClientOptions client = {}) {
     SimClusterOptions options{.mounts = 2, .client = std::move(client), .kernels = true};
     options.on_mount = [this](size_t i, World& world, FileSystem& fs) {
-      auto mount = std::make_unique<KernelMount>(world, fs, kernel(i), nullptr, i == 1 && second_is_read_only_);
+      auto mount = std::make_unique<KernelMount>(world, fs, kernel(i), nullptr, i == 1 && second_is_read_only_,
+                                                 i == 1 ? second_inotify_ : InotifyMode::kOff);
       mounts_.at(i) = mount.get();
       return mount;
     };
@@ -91,6 +92,7 @@ class Kernels : public testing::Test {
   uint64_t kept() { return cluster_->master_server()->machine().counters().orphans; }
 
   bool second_is_read_only_ = false;
+  InotifyMode second_inotify_ = InotifyMode::kOff;
   std::array<KernelMount*, 2> mounts_{};  // until their nodes crash
   std::unique_ptr<SimCluster> cluster_;
 };

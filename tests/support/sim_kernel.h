@@ -32,6 +32,7 @@
 #include "common/runtime/task_group.h"
 #include "common/runtime/world.h"
 #include "fs/fuse/kernel_device.h"
+#include "fs/fuse/replay/replayer.h"
 #include "tests/support/sim_lock.h"
 
 namespace cairn {
@@ -134,6 +135,20 @@ class SimKernel final : public KernelDevice {
   // The paths of the filesystems that the kernel has unmounted, because it dropped a name above them.
   const std::vector<std::string>& unmounted() const { return unmounted_; }
 
+  // ---- inotify
+  // Keeps the directory in the kernel, and records the last event of each name in it.
+  Task<int> watch(std::string path);
+  std::vector<InodeId> watched() const;
+  // By path: whether the last event has said that the name exists. An event of the directory itself makes a watcher
+  // list it again, so it removes the directory's names here.
+  std::map<std::string, bool> last_events() const;
+  // For the mount's process. The call runs on the kernel's node, and outlives that process.
+  Task<void> replay(ReplayCall call, std::string ticket, uint32_t thread);
+  // The replayed calls that have succeeded since the last call.
+  std::vector<ReplayCall::Kind> take_replayed() { return std::exchange(replayed_, {}); }
+  uint32_t new_thread() { return next_thread_++; }
+  bool has_replayers_lock(uint32_t thread) const { return replayers_.contains(thread); }
+
   struct Lock {
     enum class Kind { kProcess, kOpenFile, kFlock };  // fcntl(F_SETLK), fcntl(F_OFD_SETLK), flock()
     Kind kind = Kind::kFlock;
@@ -183,7 +198,9 @@ class SimKernel final : public KernelDevice {
     InodePtr directory;
     std::string name;
   };
-  enum Look : uint32_t { kRevalidate = 1, kCreates = 2 };
+  // The bits above kLookBits are the calling thread, if it is a replayer.
+  enum Look : uint32_t { kRevalidate = 1, kCreates = 2, kLookBits = 2 };
+  static uint32_t caller_of(uint32_t look) { return look >> kLookBits; }
 
   // sim_kernel.cc: requests and notifications
   Task<Answer> ask(uint32_t opcode, uint64_t inode, std::string body, OnReply on_reply = {}, uint32_t caller = 0);
@@ -221,24 +238,31 @@ class SimKernel final : public KernelDevice {
   void prune_file(uint64_t inode);
   void drop_names(const std::function<bool(const Dentry&)>& which);
   Task<Sys<bool>> revalidate(InodePtr directory, DentryPtr dentry, uint32_t look);
-  Task<Sys<InodePtr>> request_lookup(InodePtr directory, std::string name);
+  Task<Sys<InodePtr>> request_lookup(InodePtr directory, std::string name, uint32_t look);
   Task<Sys<InodePtr>> look_up(InodePtr directory, std::string name, uint32_t look);
   Task<Sys<InodePtr>> look_up_locked(InodePtr directory, std::string name, uint32_t look);
-  Task<int> may_search(InodePtr directory);
+  Task<int> may_search(InodePtr directory, uint32_t look);
   Task<Sys<InodePtr>> walk(std::string path, uint32_t look);
   Task<Walk> walk_to_parent(std::string path, uint32_t look);
-  Task<Sys<Stat>> get_attributes(InodePtr inode, uint32_t flags = 0);
+  Task<Sys<Stat>> get_attributes(InodePtr inode, uint32_t flags = 0, uint32_t look = 0);
   Task<Sys<Stat>> stat_once(std::string path, uint32_t look);
   Task<Sys<FilePtr>> open_once(std::string path, int flags, uint32_t mode, uint32_t look);
   Task<Sys<FilePtr>> open_inode(InodePtr inode, int flags);
   Task<Sys<FilePtr>> create_locked(Walk at, int flags, uint32_t mode);
   Task<int> made(Walk at, Answer answer, uint64_t evictions);
+  // With S_IFREG in `mode`, it is mknod.
   Task<int> mkdir_once(std::string path, uint32_t mode, uint32_t look);
   Task<int> remove_once(std::string path, bool directory, uint32_t look);
   Task<int> rename_once(std::string from, std::string to, uint32_t look);
   Task<int> link_once(std::string from, std::string to, uint32_t look);
   Task<int> set_once(std::string path, fuse_setattr_in what, uint32_t look);
-  Task<int> set_inode(InodePtr inode, fuse_setattr_in what);
+  Task<int> set_inode(InodePtr inode, fuse_setattr_in what, uint32_t look = 0);
+
+  // sim_kernel_replays.cc
+  static void raise(Inode& directory, const std::string& name, bool exists);
+  Task<void> run_replay(ReplayCall call, std::string ticket, uint32_t thread, std::shared_ptr<Promise<bool>> done);
+  Task<int> replay_once(ReplayCall call, uint32_t look);
+  Task<int> replay_on_inode(ReplayCall::Kind kind, InodePtr inode, uint32_t look);
 
   // sim_kernel_submounts.cc
   static bool has_submounts(const Inode& inode);
@@ -291,6 +315,9 @@ class SimKernel final : public KernelDevice {
   std::vector<std::string> unmounted_;
   std::map<uint64_t, Inode*> inodes_;
   InodePtr root_;
+  std::map<std::string, InodePtr> watches_;  // by path
+  std::set<uint32_t> replayers_;
+  std::vector<ReplayCall::Kind> replayed_;
   std::shared_ptr<RwLock> renames_;
   TaskGroup tasks_;
 };

@@ -12,8 +12,12 @@ constexpr uint32_t kListingEntries = 2;  // so that even small directories are l
 }
 
 KernelMount::KernelMount(World& world, FileSystem& file_system, SimKernel& kernel, SimWatchdog* watchdog,
-                         bool read_only)
+                         bool read_only, InotifyMode inotify)
     : world_(world),
+      replayer_(inotify == InotifyMode::kOff
+                    ? nullptr
+                    : std::make_unique<SimReplayer>(
+                          kernel, [watchdog] { return watchdog == nullptr || watchdog->process_lives(); })),
       server_(world, file_system,
               {.read_only = read_only,
                .conflict_time = MountOptions{}.conflict_time,
@@ -21,7 +25,9 @@ KernelMount::KernelMount(World& world, FileSystem& file_system, SimKernel& kerne
                .listing_entries_max = kListingEntries,
                .pages = kernel_pages_of(kSimPageBytes, kernel.settings().recent ? "7.4" : "6.1"),
                .thread_bytes_min = 2 * kSimPageBytes,  // so that small files take both ways
-               .memory = watchdog ? watchdog->memory() : std::make_shared<StateMemory>()},
+               .memory = watchdog ? watchdog->memory() : std::make_shared<StateMemory>(),
+               .replayer = replayer_.get(),
+               .inotify = inotify},
               [this] { gave_up_ = true; }) {
   Result<void> opened = server_.open({"cairn", "-o", "max_read=" + std::to_string(kFuseMaxIoBytes)});
   // libfuse needs a file descriptor, which it closes but never reads.

@@ -12,6 +12,7 @@
 #include "fs/fuse/fuse_server.h"
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_kernel.h"
+#include "tests/support/sim_replayer.h"
 #include "tests/support/sim_watchdog.h"
 
 namespace cairn {
@@ -20,7 +21,7 @@ class KernelMount final : public MountUser {
  public:
   // With a `watchdog`, the process keeps its state for a successor, and takes over from its predecessor.
   KernelMount(World& world, FileSystem& file_system, SimKernel& kernel, SimWatchdog* watchdog = nullptr,
-              bool read_only = false);
+              bool read_only = false, InotifyMode inotify = InotifyMode::kOff);
   ~KernelMount() override;
   void abandon() override { server_.abandon(); }
   // As after an unmount: waits for the requests under way.
@@ -33,6 +34,7 @@ class KernelMount final : public MountUser {
   void serve();
 
   World& world_;
+  std::unique_ptr<SimReplayer> replayer_;  // may be null
   FuseServer server_;
   bool gave_up_ = false;
   std::string failure_;

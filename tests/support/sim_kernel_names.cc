@@ -69,12 +69,13 @@ Task<SimKernel::InodePtr> SimKernel::get_inode(fuse_attr attributes, uint64_t nu
   co_return inode;
 }
 
-Task<Sys<SimKernel::Stat>> SimKernel::get_attributes(InodePtr inode, uint32_t flags) {
+Task<Sys<SimKernel::Stat>> SimKernel::get_attributes(InodePtr inode, uint32_t flags, uint32_t look) {
   fuse_attr attributes = inode->attributes;
   attributes.size = inode->size;
   if (world_.clock().now() >= inode->attributes_until) {
     uint64_t version = version_;
-    Answer answer = co_await ask(FUSE_GETATTR, inode->number, bytes_of(fuse_getattr_in{.getattr_flags = flags}));
+    Answer answer = co_await ask(FUSE_GETATTR, inode->number, bytes_of(fuse_getattr_in{.getattr_flags = flags}), {},
+                                 caller_of(look));
     if (answer.error != 0) co_return Sys<Stat>{.error = answer.error};
     auto out = answer.as<fuse_attr_out>();
     attributes = out.attr;
@@ -158,7 +159,7 @@ Task<Sys<bool>> SimKernel::revalidate(InodePtr directory, DentryPtr dentry, uint
   InodePtr inode = dentry->inode;
   if (!inode) co_return Sys<bool>{.value = false};
   uint64_t version = version_;
-  Answer answer = co_await ask(FUSE_LOOKUP, directory->number, with_name({}, dentry->name));
+  Answer answer = co_await ask(FUSE_LOOKUP, directory->number, with_name({}, dentry->name), {}, caller_of(look));
   auto out = answer.as<fuse_entry_out>();
   if (answer.error == ENOMEM || answer.error == EINTR) co_return Sys<bool>{.error = answer.error};
   if (answer.error != 0 || out.nodeid == 0) co_return Sys<bool>{.value = false};
@@ -174,12 +175,12 @@ Task<Sys<bool>> SimKernel::revalidate(InodePtr directory, DentryPtr dentry, uint
 }
 
 // Call it with the directory's lock, shared or exclusive.
-Task<Sys<SimKernel::InodePtr>> SimKernel::request_lookup(InodePtr directory, std::string name) {
+Task<Sys<SimKernel::InodePtr>> SimKernel::request_lookup(InodePtr directory, std::string name, uint32_t look) {
   RwLock::Hold alone;
   if ((flags_ & FUSE_PARALLEL_DIROPS) == 0) alone = co_await RwLock::exclusive(directory->one_at_a_time);
   uint64_t version = version_;
   uint64_t evictions = evictions_;
-  Answer answer = co_await ask(FUSE_LOOKUP, directory->number, with_name({}, name));
+  Answer answer = co_await ask(FUSE_LOOKUP, directory->number, with_name({}, name), {}, caller_of(look));
   auto out = answer.as<fuse_entry_out>();
   if (answer.error == ENOENT) co_return Sys<InodePtr>{.error = ENOENT};
   if (answer.error != 0) co_return Sys<InodePtr>{.error = answer.error};
@@ -209,7 +210,7 @@ Task<Sys<SimKernel::InodePtr>> SimKernel::look_up_locked(InodePtr directory, std
     drop_name(directory, dentry);
   }
   directory->looked_up.insert(name);
-  Sys<InodePtr> found = co_await request_lookup(directory, name);
+  Sys<InodePtr> found = co_await request_lookup(directory, name, look);
   directory->looked_up.erase(name);
   directory->moved.notify_all();
   co_return found;
@@ -234,8 +235,8 @@ Task<Sys<SimKernel::InodePtr>> SimKernel::look_up(InodePtr directory, std::strin
 }
 
 // default_permissions: needs valid attributes.
-Task<int> SimKernel::may_search(InodePtr directory) {
-  Sys<Stat> known = co_await get_attributes(directory);
+Task<int> SimKernel::may_search(InodePtr directory, uint32_t look) {
+  Sys<Stat> known = co_await get_attributes(directory, 0, look);
   co_return known.error;
 }
 
@@ -243,7 +244,7 @@ Task<Sys<SimKernel::InodePtr>> SimKernel::walk(std::string path, uint32_t look) 
   InodePtr at = root_;
   for (size_t begin = 1; begin < path.size();) {
     size_t end = std::min(path.find('/', begin), path.size());
-    int denied = co_await may_search(at);
+    int denied = co_await may_search(at, look);
     if (denied != 0) co_return Sys<InodePtr>{.error = denied};
     Sys<InodePtr> next = co_await look_up(at, path.substr(begin, end - begin), look);
     if (!next) co_return next;
@@ -257,7 +258,7 @@ Task<SimKernel::Walk> SimKernel::walk_to_parent(std::string path, uint32_t look)
   size_t slash = path.rfind('/');
   Sys<InodePtr> directory = co_await walk(path.substr(0, slash), look);
   if (!directory) co_return Walk{.error = directory.error};
-  int denied = co_await may_search(directory.value);
+  int denied = co_await may_search(directory.value, look);
   if (denied != 0) co_return Walk{.error = denied};
   co_return Walk{.directory = directory.value, .name = path.substr(slash + 1)};
 }
@@ -348,6 +349,7 @@ Task<Sys<SimKernel::FilePtr>> SimKernel::create_locked(Walk at, int flags, uint3
       co_await get_inode(entry.attr, entry.nodeid, until(entry.attr_valid, entry.attr_valid_nsec), 0, evictions_);
   add_name(at.directory, at.name, inode, until(entry.entry_valid, entry.entry_valid_nsec));
   directory_changed(*at.directory);
+  raise(*at.directory, at.name, true);
   ++inode->opens;
   auto file = std::make_shared<File>(File{.inode = inode,
                                           .handle = out.fh,
@@ -396,6 +398,7 @@ Task<int> SimKernel::made(Walk at, Answer answer, uint64_t evictions) {
       co_await get_inode(entry.attr, entry.nodeid, until(entry.attr_valid, entry.attr_valid_nsec), 0, evictions);
   add_name(at.directory, at.name, inode, until(entry.entry_valid, entry.entry_valid_nsec));
   directory_changed(*at.directory);
+  raise(*at.directory, at.name, true);
   co_return 0;
 }
 
@@ -406,8 +409,11 @@ Task<int> SimKernel::mkdir_once(std::string path, uint32_t mode, uint32_t look) 
   Sys<InodePtr> there = co_await look_up_locked(at.directory, at.name, look | kCreates);
   if (there) co_return EEXIST;
   if (there.error != ENOENT) co_return there.error;
-  fuse_mkdir_in how{.mode = mode, .umask = 022};
-  Answer answer = co_await ask(FUSE_MKDIR, at.directory->number, with_name(bytes_of(how), at.name));
+  const bool is_file = S_ISREG(mode);
+  const std::string how =
+      is_file ? bytes_of(fuse_mknod_in{.mode = mode}) : bytes_of(fuse_mkdir_in{.mode = mode, .umask = 022});
+  Answer answer = co_await ask(is_file ? FUSE_MKNOD : FUSE_MKDIR, at.directory->number, with_name(how, at.name), {},
+                               caller_of(look));
   int failed = co_await made(std::move(at), std::move(answer), evictions_);
   co_return failed;
 }
@@ -428,7 +434,8 @@ Task<int> SimKernel::remove_once(std::string path, bool directory, uint32_t look
   InodePtr inode = there.value;
   if (inode->directory() != directory) co_return directory ? ENOTDIR : EISDIR;
   RwLock::Hold child = co_await RwLock::exclusive(inode->lock);
-  Answer answer = co_await ask(directory ? FUSE_RMDIR : FUSE_UNLINK, at.directory->number, with_name({}, at.name));
+  Answer answer = co_await ask(directory ? FUSE_RMDIR : FUSE_UNLINK, at.directory->number, with_name({}, at.name), {},
+                               caller_of(look));
   auto found = at.directory->names.find(at.name);
   bool known = found != at.directory->names.end() && found->second->inode == inode;
   if (answer.error == 0) {
@@ -436,6 +443,7 @@ Task<int> SimKernel::remove_once(std::string path, bool directory, uint32_t look
     invalidate_attributes(*inode);
     if (known) drop_name(at.directory, found->second);
     directory_changed(*at.directory);
+    raise(*at.directory, at.name, false);
   } else if (known && (answer.error == EINTR || answer.error == ENOENT)) {
     drop_name(at.directory, found->second);
   }
@@ -479,7 +487,7 @@ Task<int> SimKernel::rename_once(std::string from, std::string to, uint32_t look
   if (replaced && moved.value->directory()) co_return ENOTDIR;
   fuse_rename_in where{.newdir = target.directory->number};
   std::string names = with_name(with_name(bytes_of(where), source.name), target.name);
-  Answer answer = co_await ask(FUSE_RENAME, source.directory->number, std::move(names));
+  Answer answer = co_await ask(FUSE_RENAME, source.directory->number, std::move(names), {}, caller_of(look));
   auto old = source.directory->names.find(source.name);
   bool known = old != source.directory->names.end() && old->second->inode == moved.value;
   if (answer.error != 0) {
@@ -489,6 +497,8 @@ Task<int> SimKernel::rename_once(std::string from, std::string to, uint32_t look
   invalidate_attributes(*moved.value);
   directory_changed(*source.directory);
   directory_changed(*target.directory);
+  raise(*source.directory, source.name, false);
+  raise(*target.directory, target.name, true);
   if (replaced) {
     replaced.value->version = ++version_;
     invalidate_attributes(*replaced.value);
@@ -533,12 +543,12 @@ Task<int> SimKernel::link(std::string from, std::string to) {
   co_return failed;
 }
 
-Task<int> SimKernel::set_inode(InodePtr inode, fuse_setattr_in what) {
+Task<int> SimKernel::set_inode(InodePtr inode, fuse_setattr_in what, uint32_t look) {
   RwLock::Hold lock = co_await RwLock::exclusive(inode->lock);
   bool cut = (what.valid & FATTR_SIZE) != 0;
   if (cut) inode->size_unstable = true;
   uint64_t version = version_;
-  Answer answer = co_await ask(FUSE_SETATTR, inode->number, bytes_of(what));
+  Answer answer = co_await ask(FUSE_SETATTR, inode->number, bytes_of(what), {}, caller_of(look));
   if (cut) inode->size_unstable = false;
   if (answer.error != 0) co_return answer.error;
   auto out = answer.as<fuse_attr_out>();

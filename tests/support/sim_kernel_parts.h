@@ -58,6 +58,7 @@ struct SimKernel::Inode : std::enable_shared_from_this<SimKernel::Inode> {
   std::map<std::string, DentryPtr> names;
   std::set<std::string> looked_up;  // lookups in progress
   std::string mounted;              // the path under which another filesystem was mounted here
+  std::optional<std::map<std::string, bool>> events;  // see last_events(); no value: it is not watched
   // A directory has only one name.
   std::weak_ptr<Inode> parent;
   std::weak_ptr<Dentry> dentry;

@@ -201,6 +201,7 @@ cairn_system_test(claims_test claims_test.py LABELS ci)
 cairn_system_test(quota_test quota_test.py LABELS quick)
 cairn_system_test(rates_test rates_test.py LABELS ci)
 cairn_system_test(watch_test watch_test.py LABELS ci)
+cairn_system_test(inotify_test inotify_test.py LABELS ci)
 cairn_system_test(trees_test trees_test.py LABELS ci READS docs)
 
 # Disks that fail temporarily, lose power or are missing. The failing one is a filesystem of the test itself, used by a

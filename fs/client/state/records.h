@@ -8,8 +8,10 @@
 
 namespace cairn {
 
-inline constexpr uint32_t kStateFormat = 1;
-inline constexpr uint32_t kStateFormatOldest = 1;  // that this program reads
+inline constexpr uint32_t kStateFormat = 2;
+inline constexpr uint32_t kStateFormatOldest = 1;  // that this program reads; a new memory has it
+// The mount has had a replayer. An older program would carry out its calls.
+inline constexpr uint32_t kStateFormatOfReplays = 2;
 
 enum class RecordKind : uint8_t {
   kSession = 1,
@@ -31,6 +33,7 @@ enum class RecordKind : uint8_t {
   kKernelInode,
   kDirectoryHandle,
   kForgetting,
+  kListPosition,
   kEnd,
 };
 
@@ -239,6 +242,15 @@ struct KeptDirectoryHandle {
   uint64_t handle = 0;
   uint64_t inode = 0;
   uint64_t last_cookie = 0;  // where the listing ends; 0: unknown
+};
+
+// The changes of a list up to this ChangePosition are replayed.
+struct KeptListPosition {
+  static constexpr RecordKind kKind = RecordKind::kListPosition;
+  uint64_t directory = 0;
+  uint64_t list = 0;
+  uint64_t record = 0;
+  uint64_t item = 0;
 };
 
 // A session has ended, and the kernel has not yet dropped all its caches.

@@ -78,7 +78,7 @@ Result<int> StateMemory::create(uint64_t write_buffer_bytes) {
     return Error(ErrorCode::kTooBig, "the limit for files or for virtual memory (ulimit -f, -v) is too low");
   const int fd = ::memfd_create("cairn-mount-state", MFD_CLOEXEC);
   if (fd < 0) return errno_error("memfd_create");
-  const Head head{.magic = kMagic, .format = kStateFormat, .oldest_reader = kStateFormat};
+  const Head head{.magic = kMagic, .format = kStateFormatOldest, .oldest_reader = kStateFormatOldest};
   if (::ftruncate(fd, static_cast<off_t>(bytes)) == 0 && ::pwrite(fd, &head, sizeof head, 0) == sizeof head) return fd;
   Error error = errno_error("creating the mount's state");
   ::close(fd);
@@ -144,6 +144,16 @@ Result<std::shared_ptr<StateMemory>> StateMemory::open(int fd, const std::functi
 
 StateMemory::StateMemory() = default;
 StateMemory::~StateMemory() = default;
+
+uint32_t StateMemory::format() const {
+  return enabled() ? head_->format : 0;
+}
+
+void StateMemory::require_format(uint32_t format) {
+  if (!enabled()) return;
+  head_->oldest_reader = std::max(head_->oldest_reader, format);
+  head_->format = std::max(head_->format, format);
+}
 
 // Also undoes the open transaction.
 void StateMemory::find_records() {

@@ -102,6 +102,9 @@ class StateMemory {
   StateMemory& operator=(const StateMemory&) = delete;
 
   bool enabled() const { return head_ != nullptr; }
+  uint32_t format() const;
+  // Keeps programs with a lower kStateFormat from taking over.
+  void require_format(uint32_t format);
   // Leaves the memory to the next process: nothing changes it from now on.
   void detach() { head_ = nullptr; }
 

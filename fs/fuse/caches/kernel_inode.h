@@ -56,6 +56,7 @@ class KernelInode {
   InodeId id() const { return id_; }
   // How often answers referred to it, less what the kernel has forgotten (FORGET). 0: the kernel does not refer to it.
   uint64_t lookups() const { return lookups_; }
+  FileType type() const { return type_; }
   bool is_directory() const { return type_ == FileType::kDirectory; }
 
   // ---------------------------------------------------------------- attributes

@@ -16,6 +16,8 @@ cairn_test(fuse_test
     caches/page_traffic_test.cc
     rates/rate_bucket_test.cc
     callers/removers_test.cc
+    replay/replay_queue_test.cc
+    replay/replay_rules_test.cc
     reply_test.cc
     caches/size_notices_test.cc
     callers/stale_callers_test.cc

@@ -3,6 +3,7 @@ cairn_test(mount_process_test
     cache_folder_test.cc
     mount_registry_test.cc
     process_id_test.cc
+    replay/replayer_test.cc
     restart/succession_test.cc
     user_mount_test.cc
   DEPS cairn::mount)

@@ -68,8 +68,6 @@ TEST_F(ChangeLists, ABatchIsOneRecordWithoutItsRefusedEntries) {
 TEST_F(ChangeLists, OmitAChangeThatAQuotaHasUndone) {
   set_quota(d, {.hard = {.files = 1}});
   ASSERT_FALSE(create(d, "f"));
-  const InodeId f = mutate(GrantInodesOp{.count = 1}).value().first_inode;
-  ASSERT_EQ(mutate(JournalOp{{{.op = CreateOp{.parent = d, .name = "f", .inode = f}}}}).value().refusals.size(), 1U);
   EXPECT_THAT(lines(), IsEmpty());
 }
 

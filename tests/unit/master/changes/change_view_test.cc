@@ -57,7 +57,7 @@ TEST_F(ChangeViews, AnnounceADirectoryThatIsOpenedAfterItWasFilled) {
 TEST_F(ChangeViews, RefuseAReaderWhoWouldSeeNothing) {
   set_mode(secret, 0744);
   ReadChangesRequest refused = reader_of(secret, kStranger);
-  EXPECT_THAT(lines(refused), ElementsAre(testing::HasSubstr("needs the permission")));
+  EXPECT_THAT(lines(refused), ElementsAre(::testing::HasSubstr("needs the permission")));
 }
 
 TEST_F(ChangeViews, HideWhatTheMountsKernelMayRefuse) {

@@ -118,6 +118,18 @@ TEST_F(StateMemoryTest, NewerFormatIsRefusedOnlyIfItSaysSo) {
   EXPECT_TRUE(StateMemory::check(fd_).failed_with(ErrorCode::kNotSupported));
 }
 
+TEST_F(StateMemoryTest, OnlyAMountWithAReplayerLocksOutOlderReleases) {
+  constexpr off_t kOldestReaderOffset = 12;
+  uint32_t oldest_reader = 0;
+  for (const uint32_t format : {1U, kStateFormatOfReplays}) {
+    ASSERT_EQ(4, ::pread(fd_, &oldest_reader, 4, kOldestReaderOffset));
+    EXPECT_EQ(format, oldest_reader);
+    restart();
+    EXPECT_EQ(format, memory_->format());
+    memory_->require_format(kStateFormatOfReplays);
+  }
+}
+
 TEST_F(StateMemoryTest, UnusedMemoryReturnsToTheKernel) {
   if (!can_return_memory()) GTEST_SKIP() << "this emulator keeps all memory";
   for (uint64_t key = 0; key < 16; ++key)

@@ -1,0 +1,260 @@
+#include "fs/fuse/replay/change_replay.h"
+
+#include <algorithm>
+#include <climits>
+#include <sys/stat.h>
+#include <utility>
+
+#include "fs/client/data/temporary_errors.h"
+#include "fs/fuse/replay/ghosts.h"
+
+namespace cairn {
+namespace {
+
+using Finds = ReplayName::Finds;
+
+constexpr int kReplayAttempts = 3;
+// A change of a name on this mount may be newer than a foreign one that has waited this long.
+constexpr Duration kOwnChangeCountsFor = std::chrono::minutes(2);
+// To read a file's size makes its writer commit, and each commit is another change.
+constexpr Duration kModifyPause = std::chrono::milliseconds(200);
+
+Finds ghost_kind(bool is_directory) {
+  return is_directory ? Finds::kGhostDirectory : Finds::kGhostFile;
+}
+
+}  // namespace
+
+// ---------------------------------------------------------------- what the kernel has
+
+ChangeReplay::Sight ChangeReplay::Sight::finding(Finds finds) const {
+  Sight changed = *this;
+  changed.name.finds = finds;
+  return changed;
+}
+
+KernelInode* ChangeReplay::kernel_inode(InodeId inode) const {
+  KernelInode* known = mount_.inodes.find(inode);
+  return known != nullptr && known->lookups() > 0 ? known : nullptr;
+}
+
+// No value if the kernel has lost a name on the way.
+std::optional<std::string> ChangeReplay::kernels_path(InodeId directory) const {
+  std::string path;
+  for (InodeId id = directory; id != mount_.inodes.root().id();) {
+    const KernelInode* known = kernel_inode(id);
+    const KernelInode* parent = known != nullptr ? kernel_inode(known->parent()) : nullptr;
+    if (parent == nullptr || parent->names().inode_of(known->name()) != id || path.size() > PATH_MAX)
+      return std::nullopt;
+    path.insert(0, '/' + known->name());
+    id = parent->id();
+  }
+  return '.' + path;
+}
+
+// A lookup takes the directory's lease from its writer. So this asks only if programs here may know the name.
+Task<Result<ChangeReplay::Sight>> ChangeReplay::look_at(const ForeignChange::Place* place, InodeId inode) {
+  const KernelInode* directory = kernel_inode(place->directory);
+  const KernelInode* had = directory != nullptr ? kernel_inode(directory->names().inode_of(place->name)) : nullptr;
+  const std::optional<TimePoint> changed = std::max(rules_.changed_here(place->directory, place->name), taken_over_);
+  Sight sight{.name = {.directory = place->directory,
+                       .name = place->name,
+                       .inode = inode,
+                       .outdated = had != nullptr ? had->id() : InodeId(),
+                       .outdated_lookups = had != nullptr ? had->lookups() : 0,
+                       .own_changes = rules_.own_changes()},
+              .path = kernels_path(place->directory).value_or(place->path),
+              .is_changed_here = changed && mount_.clock.now() < *changed + kOwnChangeCountsFor};
+  if (had == nullptr && kernel_inode(inode) == nullptr && !sight.is_changed_here && !taken_over_) co_return sight;
+  const Result<Entry> entry = co_await mount_.file_system.lookup(place->directory, place->name);
+  if (!entry && is_masters_trouble(entry.code())) co_return entry.error();
+  sight.truth = entry ? entry->attributes : Attributes();
+  // If the truth is unknown, as in a directory that an export hides, no name of the kernel counts as outdated.
+  if (!entry && !entry.failed_with(ErrorCode::kStale)) sight.name.outdated = {};
+  const KernelInode* known = kernel_inode(sight.truth->inode);
+  const bool may_have_name = known != nullptr && !known->is_directory() && known->has_several_names();
+  sight.is_live = sight.exists() && (sight.truth->inode == sight.name.outdated || may_have_name);
+  co_return sight;
+}
+
+ChangeReplay::Sight ChangeReplay::in_ghost_home(InodeId inode) const {
+  return {.name = {.directory = kGhostHome, .name = "x", .inode = inode, .own_changes = UINT64_MAX},
+          .path = "./" + ghost_home_name()};
+}
+
+// ---------------------------------------------------------------- single calls
+
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::call(Kind kind, Sight at, Sight to) {
+  ReplayCall order{.kind = kind, .at = {std::move(at.path), at.name.name}, .to = {std::move(to.path), to.name.name}};
+  rules_.announce({.kind = kind, .at = std::move(at.name), .to = std::move(to.name)});
+  const Result<void> made = co_await replayer_.call(std::move(order));
+  const Outcome outcome = rules_.finish();
+  if (!made) co_return made.error();
+  co_return outcome;
+}
+
+// For a name that exists.
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::raise_attributes(Sight at) {
+  if (at.truth) at.name.inode = at.truth->inode;
+  return call(Kind::kAttributes, at.finding(Finds::kTruth));
+}
+
+// Raises IN_ATTRIB for the watchers of the inode itself, and IN_DELETE_SELF if it is gone. A file gets a name in the
+// ghosts' directory for that. The kernel would take a real inode that it has unlinked for dead.
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::tell_inode(InodeId inode) {
+  const KernelInode* known = kernel_inode(inode);
+  if (known == nullptr || !queue_.is_watched(inode)) co_return Outcome::kRaised;
+  Sight at = in_ghost_home(inode).finding(Finds::kInode);
+  Kind kind = Kind::kAttributes;
+  if (known->is_directory()) {
+    std::optional<std::string> path = kernels_path(inode);
+    if (!path) co_return Outcome::kFailed;
+    at = {.name = {.inode = inode}, .path = std::move(*path)};
+  } else {
+    const Result<AttributesView> view = co_await mount_.file_system.get_attributes(inode);
+    if (!view && is_masters_trouble(view.code())) co_return view.error();
+    if (view.failed_with(ErrorCode::kStale)) kind = Kind::kRemoveFile;
+  }
+  const Result<Outcome> outcome = co_await call(kind, std::move(at));
+  co_return outcome;
+}
+
+// ---------------------------------------------------------------- names
+
+// If a program here has changed the name later, its event was the last one already.
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::leave(Sight from, bool is_directory, bool moves) {
+  Result<Outcome> outcome = Outcome::kRaised;
+  if (from.is_live || (from.is_changed_here && from.exists())) {
+    outcome = co_await raise_attributes(std::move(from));
+  } else if (moves) {
+    outcome = co_await call(Kind::kMove, from.finding(ghost_kind(is_directory)),
+                            in_ghost_home(InodeId()).finding(Finds::kNothing));
+  } else {
+    outcome = co_await call(is_directory ? Kind::kRemoveDirectory : Kind::kRemoveFile,
+                            from.finding(ghost_kind(is_directory)));
+  }
+  co_return outcome;
+}
+
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::arrive(Sight to, bool is_directory, bool moves) {
+  Result<Outcome> outcome = Outcome::kRaised;
+  if (to.is_changed_here && !to.exists()) co_return outcome;
+  if (to.is_live) {
+    outcome = co_await raise_attributes(std::move(to));
+  } else if (moves) {
+    outcome = co_await call(Kind::kMove, in_ghost_home(to.name.inode).finding(ghost_kind(is_directory)),
+                            to.finding(Finds::kNothing));
+  } else {
+    outcome = co_await call(is_directory ? Kind::kCreateDirectory : Kind::kCreateFile, to.finding(Finds::kNothing));
+  }
+  co_return outcome;
+}
+
+// If the kernel has the inode under its old name, it really moves it, with the mounts below it.
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::move(const ForeignChange* change) {
+  const bool is_directory = change->type == FileType::kDirectory;
+  const Result<Sight> from = co_await look_at(&change->from, change->inode);
+  if (!from) co_return from.error();
+  const Result<Sight> to = co_await look_at(&change->place, change->inode);
+  if (!to) co_return to.error();
+  const bool is_real = from->name.outdated == change->inode && !from->is_live;
+  const bool tells_from = queue_.is_watched(change->from.directory);
+  const bool tells_to = queue_.is_watched(change->place.directory);
+  const bool may_leave = !from->is_live && !(from->is_changed_here && from->exists());
+  const bool may_arrive = !to->is_live && !(to->is_changed_here && !to->exists());
+  Result<Outcome> outcome = Outcome::kFailed;
+  if (may_leave && may_arrive && (is_real || (tells_from && tells_to))) {
+    outcome = co_await call(Kind::kMove, from->finding(is_real ? Finds::kInode : ghost_kind(is_directory)),
+                            to->finding(Finds::kNothing));
+  }
+  if (!outcome || *outcome == Outcome::kOvertaken || (*outcome == Outcome::kRaised && is_real)) co_return outcome;
+  const bool has_moved = *outcome == Outcome::kRaised;
+  outcome = co_await tell_inode(change->inode);
+  if (!outcome || has_moved) co_return outcome ? Result<Outcome>(Outcome::kRaised) : outcome;
+  // To deny the old name of a directory would unmount the filesystems below it. A lookup of the new name moves it.
+  if (is_real && is_directory && to->exists()) {
+    outcome = co_await raise_attributes(*to);
+    co_return outcome ? Result<Outcome>(Outcome::kOvertaken) : outcome;
+  }
+  outcome = Outcome::kRaised;
+  if (tells_from) outcome = co_await leave(*from, is_directory, true);
+  if (!outcome || !tells_to) co_return outcome;
+  const bool is_overtaken = *outcome == Outcome::kOvertaken;
+  outcome = co_await arrive(*to, is_directory, true);
+  co_return outcome&& is_overtaken ? Result<Outcome>(Outcome::kOvertaken) : outcome;
+}
+
+// ---------------------------------------------------------------- content and attributes
+
+// While a file is open for writing, execve() fails with ETXTBSY.
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch_live(Sight at, Kind kind) {
+  const Attributes truth = at.truth.value_or(Attributes());
+  const bool is_executable = (truth.mode & (S_IXUSR | S_IXGRP | S_IXOTH)) != 0;
+  Result<Outcome> outcome = Outcome::kFailed;
+  at.name.inode = truth.inode;
+  if (truth.type == FileType::kRegular && !mount_.file_system.is_open_for_writing(truth.inode) &&
+      (kind == Kind::kModify || (kind == Kind::kCloseWrite && !is_executable))) {
+    if (kind == Kind::kModify) {
+      if (modified_ == truth.inode) (void)co_await tasks_.sleep_until(modified_at_ + kModifyPause);
+      modified_ = truth.inode;
+      modified_at_ = mount_.clock.now();
+      (void)co_await mount_.file_system.get_attributes(truth.inode);
+    }
+    outcome = co_await call(kind, at);
+  }
+  if (outcome && *outcome != Outcome::kRaised) outcome = co_await raise_attributes(std::move(at));
+  co_return outcome;
+}
+
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch(const ForeignChange* change) {
+  const bool is_directory = change->type == FileType::kDirectory;
+  Kind kind = change->kind == ChangeKind::kWritten ? Kind::kModify : Kind::kCloseWrite;
+  if (change->kind == ChangeKind::kAttributes) kind = Kind::kAttributes;
+  const Result<Sight> at = co_await look_at(&change->place, change->inode);
+  if (!at) co_return at.error();
+  const bool is_same = at->exists() && at->truth->inode == change->inode;
+  Result<Outcome> outcome = Outcome::kRaised;
+  if (at->is_live || (is_same && kernel_inode(change->inode) != nullptr)) {
+    outcome = co_await touch_live(*at, kind);
+  } else if (queue_.is_watched(change->place.directory) && !(at->is_changed_here && !at->exists())) {
+    // An outdated name stays for the replay of its move or removal.
+    const bool has_left = at->name.outdated == change->inode;
+    Sight ghost = at->finding(has_left ? Finds::kInode : ghost_kind(is_directory));
+    outcome = co_await call(has_left ? Kind::kAttributes : kind, std::move(ghost));
+    if (has_left) co_return outcome;
+  }
+  if (outcome && !is_same && *outcome != Outcome::kOvertaken) outcome = co_await tell_inode(change->inode);
+  co_return outcome;
+}
+
+// ---------------------------------------------------------------- one change
+
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::replay_once(const ForeignChange* change) {
+  if (change->kind == ChangeKind::kMoved) co_return co_await move(change);
+  if (change->kind >= ChangeKind::kWritten) co_return co_await touch(change);
+  if (!queue_.is_watched(change->place.directory)) co_return Outcome::kRaised;
+  const bool is_directory = change->type == FileType::kDirectory;
+  Result<Sight> at = co_await look_at(&change->place, change->inode);
+  if (!at) co_return at.error();
+  if (change->kind == ChangeKind::kRemoved) co_return co_await leave(std::move(*at), is_directory, false);
+  co_return co_await arrive(std::move(*at), is_directory, change->with_content);
+}
+
+Task<Result<void>> ChangeReplay::replay(const ForeignChange* change) {
+  const bool has_name = !change->place.name.empty();
+  Result<Outcome> outcome = co_await tell_inode(change->replaced);
+  if (outcome && (!has_name || change->kind == ChangeKind::kRemoved || change->with_content))
+    outcome = co_await tell_inode(change->inode);
+  if (outcome && !has_name) outcome = co_await tell_inode(change->place.directory);
+  for (int attempt = 0; outcome && has_name && attempt < kReplayAttempts; ++attempt) {
+    outcome = co_await replay_once(change);
+    if (outcome && *outcome == Outcome::kRaised) co_return Result<void>();
+    if (outcome && *outcome == Outcome::kFailed) break;
+  }
+  // As when the mount's user may not write there. Most watchers then read the directory again.
+  if (outcome && has_name) outcome = co_await tell_inode(change->place.directory);
+  if (!outcome) co_return outcome.error();
+  co_return Result<void>();
+}
+
+}  // namespace cairn

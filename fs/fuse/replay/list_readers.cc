@@ -1,0 +1,188 @@
+#include "fs/fuse/replay/list_readers.h"
+
+#include <algorithm>
+#include <set>
+#include <unistd.h>
+#include <utility>
+
+#include "common/base/log.h"
+#include "common/proto/codec.h"
+#include "fs/fuse/callers/own_users.h"
+
+namespace cairn {
+namespace {
+
+constexpr Duration kFindListsPause = std::chrono::seconds(1);  // also after each further page of lists
+constexpr Duration kReadAgainPause = std::chrono::milliseconds(200);
+constexpr Duration kPagePause =
+    std::chrono::milliseconds(20);  // so that a busy writer does not cause a page per change
+constexpr uint32_t kListWaitMs = 5000;
+// A list that appears with fewer records has just begun. A longer one was moved here, and its history is not news.
+constexpr uint64_t kNewListRecordsMax = 1000;
+
+ForeignChange::Place place_of(InodeId directory, const std::string& top, const std::string& path, bool has_name) {
+  if (!directory) return {};
+  const std::string whole = top + '/' + path;
+  if (!has_name) return {.directory = directory, .path = whole, .name = {}};
+  const size_t slash = whole.rfind('/');
+  return {.directory = directory, .path = whole.substr(0, slash), .name = whole.substr(slash + 1)};
+}
+
+bool is_below_any(std::string path, const std::set<std::string>& tops) {
+  for (size_t slash = path.rfind('/'); slash != std::string::npos; slash = path.rfind('/')) {
+    path.resize(slash);
+    if (tops.contains(path)) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+ListReaders::ListReaders(fuse_ops::Mount& mount, ReplayQueue& queue, Condition& changed, TaskGroup& tasks,
+                         StateMemory& memory, std::string root_path)
+    : mount_(mount),
+      queue_(queue),
+      changed_(changed),
+      tasks_(tasks),
+      memory_(memory),
+      root_path_(std::move(root_path)) {
+  for (StateMemory::Found<KeptListPosition>& kept : memory.take<KeptListPosition>()) {
+    List& list = lists_[InodeId(kept.value.directory)];
+    list.position = {kept.value.list, kept.value.record, static_cast<uint32_t>(kept.value.item)};
+    list.is_followed = true;
+    list.record = std::move(kept.record);
+  }
+}
+
+template <class Request>
+Task<Result<typename Method<Request>::Reply>> ListReaders::ask(InodeId directory, Request request) {
+  User user{.uid = own_users().outside(::geteuid()), .gid = own_groups().outside(::getegid()), .admin = true};
+  const Result<std::string> answer =
+      co_await mount_.file_system.command(directory, std::move(user), Method<Request>::kId, encode(request), 0);
+  if (!answer) co_return answer.error();
+  co_return decode<typename Method<Request>::Reply>(*answer);
+}
+
+void ListReaders::complain(const std::string& reason) {
+  if (std::exchange(complaint_, reason) != reason && !reason.empty() && !tasks_.stop_requested())
+    log_warning("mount.no_inotify", "reason={}", quoted(reason));
+}
+
+// ---------------------------------------------------------------- finding lists
+
+Task<Result<std::vector<ChangeListInfo>>> ListReaders::lists_in_mount() {
+  const InodeId root = mount_.inodes.root().id();
+  Result<ChangeListsReply> page = co_await ask(root, ChangeListsRequest{});
+  if (page) {
+    const auto above = std::ranges::find_if(page->lists, &ChangeListInfo::on);
+    if (above != page->lists.end())
+      co_return std::vector{ChangeListInfo{.path = ".", .on = true, .directory = root, .end = above->end}};
+  }
+  std::vector<ChangeListInfo> found;
+  uint64_t after = 0;
+  for (int pages = 0; pages == 0 || after != 0; ++pages) {
+    if (pages > 1) (void)co_await tasks_.sleep_for(kFindListsPause);
+    page = co_await ask(root, ChangeListsRequest{.below = true, .after = after});
+    if (!page) co_return page.error();
+    after = page->next;
+    for (ChangeListInfo& list : page->lists) {
+      list.path = '.' + list.path.substr(list.path.starts_with(root_path_) ? root_path_.size() : 0);
+      found.push_back(std::move(list));
+    }
+  }
+  co_return found;
+}
+
+// A list that is not followed yet begins at its end of the previous round, when no program can have watched it.
+void ListReaders::take_lists(const std::vector<ChangeListInfo>& found) {
+  std::set<std::string> tops;
+  std::set<InodeId> existing;
+  for (const ChangeListInfo& info : found) {
+    if (info.on) tops.insert(info.path);
+    existing.insert(info.directory);
+  }
+  complain(tops.empty() ? "no directory of this mount has a list of changes: run 'cairn changes on DIRECTORY'" : "");
+  std::erase_if(lists_, [&](const auto& one) { return !one.second.has_reader && !existing.contains(one.first); });
+  for (auto& [top, list] : lists_)
+    list.is_wanted = false;
+  for (const ChangeListInfo& info : found) {
+    const auto [at, is_new] = lists_.try_emplace(info.directory);
+    List& list = at->second;
+    list.path = info.path;
+    list.is_wanted = info.on && !is_below_any(info.path, tops);
+    if (is_new)
+      list.position = has_looked_ && info.end.record < kNewListRecordsMax ? ChangePosition{info.end.list} : info.end;
+    list.is_followed = list.is_wanted && (list.is_followed || mount_.notifier.knows(info.directory));
+    if (!list.is_followed && !list.has_reader) list.position = info.end;
+    if (list.is_followed && !std::exchange(list.has_reader, true)) tasks_.spawn(read(info.directory));
+  }
+  has_looked_ = true;
+}
+
+Task<void> ListReaders::find_lists() {
+  while (!tasks_.stop_requested()) {
+    const Result<std::vector<ChangeListInfo>> found = co_await lists_in_mount();
+    if (found) take_lists(*found);
+    if (found.failed_with(ErrorCode::kPermission) || found.failed_with(ErrorCode::kAccess))
+      complain("this client's exports hide the lists of changes below its root: mount the directory of a list");
+    if (found.failed_with(ErrorCode::kNotSupported)) complain("the leading master runs an older version than 0.6.0");
+    (void)co_await tasks_.sleep_for(kFindListsPause);
+  }
+}
+
+// ---------------------------------------------------------------- reading
+
+Task<void> ListReaders::read(InodeId top) {
+  List& list = lists_.at(top);
+  pages_.push_back({.end_serial = 0, .top = top, .next = list.position});
+  keep_positions();
+  while (list.is_wanted && !tasks_.stop_requested()) {
+    if (queue_.is_full()) {
+      co_await changed_.wait();
+      continue;
+    }
+    const Result<ReadChangesReply> page =
+        co_await ask(top, ReadChangesRequest{.after = list.position, .wait_ms = kListWaitMs});
+    if (page) take_page(top, *page);
+    if (page.failed_with(ErrorCode::kAccess)) complain(list.path + ": " + page.error().context);
+    if (!page || page->next.record >= page->end) (void)co_await tasks_.sleep_for(page ? kPagePause : kReadAgainPause);
+  }
+  list.has_reader = false;
+  if (!list.is_wanted) list.record.erase();
+}
+
+void ListReaders::take_page(InodeId top, const ReadChangesReply& page) {
+  List& list = lists_.at(top);
+  for (const ListedChange& change : page.changes) {
+    if (change.kind == ChangeKind::kGap) {
+      log_warning("mount.inotify_gap", "path={} reason={}", quoted(list.path), quoted(change.text));
+      queue_.add_gap();
+    }
+    if (change.kind > ChangeKind::kAttributes || change.author >= page.authors.size() ||
+        page.authors[change.author].session == mount_.file_system.session())
+      continue;
+    queue_.add({.kind = change.kind,
+                .type = change.type,
+                .with_content = change.with_content,
+                .inode = change.inode,
+                .replaced = change.replaced,
+                .place = place_of(change.directory, list.path, change.path, !change.name_unknown),
+                .from = place_of(change.from_directory, list.path, change.from, true)});
+  }
+  list.position = page.next;
+  pages_.push_back({.end_serial = queue_.next_serial(), .top = top, .next = page.next});
+  keep_positions();
+  changed_.notify_all();
+}
+
+void ListReaders::keep_positions() {
+  for (; !pages_.empty() && pages_.front().end_serial <= queue_.oldest_serial(); pages_.pop_front()) {
+    const Page& page = pages_.front();
+    const auto list = lists_.find(page.top);
+    if (list == lists_.end() || !list->second.is_wanted) continue;
+    memory_.put(list->second.record,
+                KeptListPosition{page.top.value, page.next.list, page.next.record, page.next.item});
+  }
+}
+
+}  // namespace cairn

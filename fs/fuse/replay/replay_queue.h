@@ -1,0 +1,78 @@
+// ReplayQueue keeps other machines' changes until they are replayed. The kernel does not tell the mount what programs
+// watch, and a scan finds a watch only some time after it was set. So a change without a known watcher is put aside,
+// until a scan that began after it has decided.
+//
+// Pure; event-loop thread only.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <string>
+#include <unordered_set>
+#include <vector>
+
+#include "common/proto/messages.h"
+
+namespace cairn {
+
+struct ForeignChange {
+  struct Place {
+    InodeId directory;  // 0: none
+    std::string path;   // of the directory at that time, from the mount's root
+    std::string name;   // empty: unknown
+  };
+  ChangeKind kind = ChangeKind::kAttributes;
+  FileType type = FileType::kRegular;
+  bool with_content = false;
+  InodeId inode;
+  InodeId replaced;
+  Place place;
+  Place from;
+  uint64_t serial = 0;  // set by the queue
+};
+
+class ReplayQueue {
+ public:
+  static constexpr size_t kReadyMax = 4096;    // further changes stay in the masters' lists
+  static constexpr size_t kAsideMax = 16'384;  // beyond this, the oldest ones are dropped
+
+  void add(ForeignChange change);
+  // Changes are missing, so the next scan adds one for each watched inode.
+  void add_gap() { has_gap_ = true; }
+  bool is_full() const { return ready_.size() >= kReadyMax; }
+  bool is_busy() const { return current_.has_value(); }
+  size_t size() const { return ready_.size() + aside_.size() + (current_ ? 1 : 0); }
+
+  // The next change, or null. It stays valid, and counts as waiting, until done().
+  const ForeignChange* begin_next();
+  void done() { current_.reset(); }
+
+  uint64_t next_serial() const { return next_serial_; }
+  // All changes with lower serials are replayed or dropped.
+  uint64_t oldest_serial() const;
+
+  bool is_watched(InodeId inode) const { return watched_.contains(inode); }
+  // The next scan decides on the changes below this serial. Later ones may concern a directory whose creation has not
+  // been replayed yet.
+  uint64_t decidable_end() const;
+  // A watch keeps its inode in the kernel. So changes of other inodes need no scan.
+  bool needs_scan(uint64_t end, const std::function<bool(InodeId)>& kernel_has) const;
+  void scanned(uint64_t end, const std::vector<InodeId>& watched);
+  void drop_aside(uint64_t end);
+
+ private:
+  static bool concerns(const ForeignChange& change, const std::function<bool(InodeId)>& matches);
+  bool is_watched(const ForeignChange& change) const;
+  void make_ready(ForeignChange change);
+
+  std::deque<ForeignChange> ready_;  // both by serial
+  std::deque<ForeignChange> aside_;
+  std::optional<ForeignChange> current_;
+  std::unordered_set<InodeId> watched_;
+  uint64_t next_serial_ = 1;
+  bool has_gap_ = false;
+};
+
+}  // namespace cairn

@@ -1,0 +1,65 @@
+// The replayer is a child process of the mount. It repeats other machines' changes as system calls, so that the kernel
+// raises inotify events (docs/decisions/063-inotify.md). The simulator has a model of it.
+//
+// Event-loop thread only.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/base/ids.h"
+#include "common/base/result.h"
+#include "common/runtime/task.h"
+
+namespace cairn {
+
+enum class InotifyMode : uint8_t {
+  kOff,
+  kWatched,  // for the watches that /proc shows
+  kAll,      // for each inode that the kernel has
+};
+
+// Before each call, the replayer reads this attribute of the mount's root, with its ticket appended. Only its own mount
+// answers, with the id that the kernel reports for the replayer (u32).
+inline constexpr std::string_view kReplayTicketXattr = "system.cairn.replayer.";
+
+struct ReplayCall {
+  enum class Kind : uint8_t {
+    kCreateFile,       // mknod
+    kCreateDirectory,  // mkdir
+    kRemoveFile,       // unlink
+    kRemoveDirectory,  // rmdir
+    kMove,             // rename
+    kModify,           // utimensat, of the mtime alone
+    kCloseWrite,       // open for writing, and close
+    kAttributes,       // setxattr
+  };
+  struct Path {
+    std::string directory;  // from the mount's root, which is "."
+    std::string name;       // empty: the directory itself, only for kAttributes
+  };
+  Kind kind = Kind::kAttributes;
+  Path at;
+  Path to;  // only for kMove
+};
+
+class Replayer {
+ public:
+  virtual ~Replayer() = default;
+
+  // One at a time. Fails only if the replayer cannot work: the mount sees itself what has become of the call.
+  virtual Task<Result<void>> call(ReplayCall call) = 0;
+  // The inodes that programs watch. One at a time.
+  virtual Task<Result<std::vector<InodeId>>> find_watched() = 0;
+  // Makes both fail, also if they are under way.
+  virtual void stop() = 0;
+
+  // True if this is the present replayer's ticket. The process then counts as a replayer for the rest of its life.
+  virtual bool accept_ticket(std::string_view ticket, uint32_t process) = 0;
+  // Also true for the replayers of the mount's previous processes.
+  virtual bool is_replayer(uint32_t process) = 0;
+};
+
+}  // namespace cairn

@@ -1,0 +1,25 @@
+// The messages between a mount and its two helpers for inotify: the replayer, and the scanner of watches. Both run this
+// program under the name kHelperName, with a socket (SOCK_SEQPACKET) as their standard input. They end with it.
+//
+// An order is a letter, and fields that each end with a zero byte. An answer is any number of messages with kPart, and
+// one with kEnd, whose rest is the reason of a failure.
+#pragma once
+
+#include <cstddef>
+
+namespace cairn::helper_protocol {
+
+inline constexpr const char* kHelperName = "cairn-inotify";
+// The replayer locks one byte of this file for its life: the offset is its id, as the kernel reports it to the mount.
+// The mount's next process has the file, too.
+inline constexpr int kLockDescriptor = 3;
+inline constexpr size_t kMessageBytesMax = 65'536;
+
+// Ticket, mountpoint, ReplayCall::Kind as a digit, and the directory and name of both paths.
+inline constexpr char kCall = 'c';
+// The mount's minor device number. Each part has inode numbers (u64).
+inline constexpr char kScan = 's';
+inline constexpr char kPart = 'p';
+inline constexpr char kEnd = 'e';
+
+}  // namespace cairn::helper_protocol

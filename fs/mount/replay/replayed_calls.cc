@@ -1,0 +1,105 @@
+#include "fs/mount/replay/replayed_calls.h"
+
+#include <array>
+#include <cerrno>
+#include <cstdio>
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "fs/mount/replay/helper_protocol.h"
+
+namespace cairn {
+namespace {
+
+std::string path_of_descriptor(const OwnedFile& file) {
+  return "/proc/self/fd/" + std::to_string(file.fd());
+}
+
+// Another filesystem would carry the call out, so no path may lead there.
+OwnedFile open_within(const OwnedFile& directory, const std::string& path, uint64_t flags) {
+  open_how how{.flags = flags, .mode = 0, .resolve = RESOLVE_BENEATH | RESOLVE_NO_XDEV | RESOLVE_NO_SYMLINKS};
+  return OwnedFile(static_cast<int>(::syscall(SYS_openat2, directory.fd(), path.c_str(), &how, sizeof how)));
+}
+
+// Returns the id under which the mount knows this process.
+Result<uint32_t> show_ticket(const OwnedFile& root, const std::string& ticket, const std::string& mountpoint) {
+  uint32_t id = 0;
+  const std::string name = std::string(kReplayTicketXattr) + ticket;
+  const ssize_t bytes = ::getxattr(path_of_descriptor(root).c_str(), name.c_str(), &id, sizeof id);
+  if (bytes == sizeof id && id != 0) return id;
+  if (bytes < 0 && errno == ESRCH)
+    return Error(ErrorCode::kNotSupported, "the mount was made in another PID namespace: unmount and mount again");
+  return Error(ErrorCode::kNotFound, mountpoint + " no longer leads to this mount");
+}
+
+void change_name(const OwnedFile& root, const OwnedFile& directory, const ReplayCall& call) {
+  using Kind = ReplayCall::Kind;
+  const char* name = call.at.name.c_str();
+  if (call.kind == Kind::kCreateFile) (void)::mknodat(directory.fd(), name, S_IFREG, 0);
+  if (call.kind == Kind::kCreateDirectory) (void)::mkdirat(directory.fd(), name, 0);
+  if (call.kind == Kind::kRemoveFile) (void)::unlinkat(directory.fd(), name, 0);
+  if (call.kind == Kind::kRemoveDirectory) (void)::unlinkat(directory.fd(), name, AT_REMOVEDIR);
+  if (call.kind != Kind::kMove) return;
+  const OwnedFile target = open_within(root, call.to.directory, O_PATH | O_DIRECTORY);
+  if (target) (void)::renameat(directory.fd(), name, target.fd(), call.to.name.c_str());
+}
+
+// To open a device or a FIFO would have effects that the mount does not see, so the type is checked first.
+void touch_inode(const OwnedFile& directory, const ReplayCall& call) {
+  const OwnedFile file = open_within(directory, call.at.name.empty() ? "." : call.at.name, O_PATH | O_NOFOLLOW);
+  if (!file) return;
+  const std::array<timespec, 2> only_mtime{{{.tv_sec = 0, .tv_nsec = UTIME_OMIT}, {.tv_sec = 0, .tv_nsec = UTIME_NOW}}};
+  struct statx found{};
+  if (call.kind == ReplayCall::Kind::kAttributes) {
+    (void)::setxattr(path_of_descriptor(file).c_str(), "system.cairn.replayed", "", 0, 0);
+  } else if (call.kind == ReplayCall::Kind::kModify) {
+    (void)::utimensat(file.fd(), "", only_mtime.data(), AT_EMPTY_PATH);
+  } else if (::statx(file.fd(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_MODE, &found) == 0 &&
+             S_ISREG(found.stx_mode) && (found.stx_mode & (S_IXUSR | S_IXGRP | S_IXOTH)) == 0) {
+    const OwnedFile opened(::open(path_of_descriptor(file).c_str(), O_WRONLY | O_NONBLOCK));
+  }
+}
+
+}  // namespace
+
+// Another mount may have taken the path, and also the device number. The ticket that counts comes after the lock: see
+// RealReplayer::find_locks().
+Result<OwnedFile> ReplayedCalls::open_root(const std::string& ticket, const std::string& mountpoint) {
+  OwnedFile root(::open(mountpoint.c_str(), O_PATH | O_DIRECTORY));
+  if (!root) return errno_error(mountpoint);
+  if (own_id_ == 0) {
+    if (!open_within(root, ".", O_PATH) && (errno == ENOSYS || errno == EPERM))
+      return Error(ErrorCode::kNotSupported, "openat2 is missing or forbidden: inotify needs Linux 5.6");
+    const Result<uint32_t> id = show_ticket(root, ticket, mountpoint);
+    if (!id) return id.error();
+    struct flock byte{};
+    byte.l_type = F_WRLCK;
+    byte.l_start = *id;
+    byte.l_len = 1;
+    if (::fcntl(helper_protocol::kLockDescriptor, F_SETLK, &byte) != 0) return errno_error("the replayer's lock");
+    own_id_ = *id;
+  }
+  const Result<uint32_t> id = show_ticket(root, ticket, mountpoint);
+  if (!id) return id.error();
+  if (*id != own_id_) return Error(ErrorCode::kInvalid, "the replayer's id has changed");
+  return root;
+}
+
+Result<void> ReplayedCalls::make(const std::string& ticket, const std::string& mountpoint, const ReplayCall& call) {
+  const Result<OwnedFile> root = open_root(ticket, mountpoint);
+  if (!root) return root.error();
+  const OwnedFile directory = open_within(*root, call.at.directory, O_PATH | O_DIRECTORY);
+  if (!directory || call.at.name.contains('/') || call.to.name.contains('/')) return {};
+  if (call.kind <= ReplayCall::Kind::kMove) {
+    change_name(*root, directory, call);
+  } else {
+    touch_inode(directory, call);
+  }
+  return {};
+}
+
+}  // namespace cairn

@@ -1,0 +1,60 @@
+#include "fs/mount/replay/watch_scan.h"
+
+#include <array>
+#include <filesystem>
+#include <fstream>
+#include <ranges>
+#include <string>
+#include <unistd.h>
+
+#include "fs/fuse/leading_number.h"
+
+namespace cairn {
+namespace {
+
+constexpr int kHexadecimal = 16;
+
+// Skips what cannot be read: processes come and go.
+void each_entry(const std::filesystem::path& directory, const auto& visit) {
+  std::error_code failed;
+  for (std::filesystem::directory_iterator entry(directory, failed), end; !failed && entry != end;
+       entry.increment(failed))
+    visit(entry->path());
+}
+
+bool is_watcher(const std::filesystem::path& descriptor) {
+  std::array<char, 32> target{};
+  const ssize_t bytes = ::readlink(descriptor.c_str(), target.data(), target.size());
+  const std::string_view text(target.data(), bytes > 0 ? static_cast<size_t>(bytes) : 0);
+  return text == "anon_inode:inotify" || text == "anon_inode:[fanotify]";
+}
+
+}  // namespace
+
+// A line is like "inotify wd:1 ino:2a sdev:4b mask:fce". The major number of a FUSE mount is 0.
+void add_watches(std::string_view fdinfo, uint32_t device_minor, std::set<uint64_t>& inodes) {
+  for (const auto part : std::views::split(fdinfo, '\n')) {
+    const std::string_view line(part);
+    const auto number_after = [line](std::string_view key) {
+      const size_t at = line.find(key);
+      return at == std::string_view::npos ? 0 : leading_number<uint64_t>(line.substr(at + key.size()), kHexadecimal);
+    };
+    if (number_after(" sdev:") == device_minor && number_after(" ino:") != 0) inodes.insert(number_after(" ino:"));
+  }
+}
+
+std::set<uint64_t> scan_watches(uint32_t device_minor) {
+  std::set<uint64_t> inodes;
+  each_entry("/proc", [&](const std::filesystem::path& process) {
+    if (leading_number<uint32_t>(process.filename().native()) == 0) return;
+    each_entry(process / "fd", [&](const std::filesystem::path& descriptor) {
+      if (!is_watcher(descriptor)) return;
+      std::ifstream file(process / "fdinfo" / descriptor.filename());
+      for (std::string line; std::getline(file, line);)
+        add_watches(line, device_minor, inodes);
+    });
+  });
+  return inodes;
+}
+
+}  // namespace cairn

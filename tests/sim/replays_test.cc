@@ -1,0 +1,61 @@
+// Which calls mount 1 replays for the changes of mount 0. `cairn_sim --kernel --inotify` adds races and faults.
+#include <gtest/gtest.h>
+
+#include "tests/sim/change_follower.h"
+#include "tests/sim/two_kernels.h"
+
+namespace cairn {
+namespace {
+
+class Replays : public Kernels {
+ protected:
+  using Kind = ReplayCall::Kind;
+  using Kinds = std::vector<Kind>;
+
+  void SetUp() override {
+    second_inotify_ = InotifyMode::kWatched;
+    start(settings());
+    const auto begin_list = [](FileSystem& fs) { return begin_change_list(fs, kRootInode); };
+    ASSERT_TRUE(cluster_->run<Result<void>>(0, begin_list).value_or(Error(ErrorCode::kTimeout)));
+    ASSERT_EQ(0, run(0, kernel(0).mkdir("/d")));
+    ASSERT_EQ(0, run(1, kernel(1).watch("/d")));
+    replayed();
+  }
+  void write_file(const std::string& path) {
+    const SimKernel::FilePtr file = open(0, path);
+    write(0, file, 0, "data");
+    EXPECT_EQ(0, run(0, kernel(0).close(file)));
+  }
+  Kinds replayed() {
+    cluster_->simulator().run_for(3s);
+    return kernel(1).take_replayed();
+  }
+};
+
+TEST_F(Replays, OpenNoExecutableFileThatTheKernelHas) {
+  write_file("/d/f");
+  EXPECT_EQ(replayed(), (Kinds{Kind::kCreateFile, Kind::kModify, Kind::kCloseWrite}));
+  ASSERT_EQ(0, run(1, kernel(1).chmod("/d/f", 0755)));
+  write_file("/d/f");
+  EXPECT_EQ(replayed(), (Kinds{Kind::kModify, Kind::kAttributes}));
+}
+
+TEST_F(Replays, UnlinkAWatchedFileOnlyWhenItIsGone) {
+  write_file("/f");
+  ASSERT_EQ(0, run(0, kernel(0).link("/f", "/g")));
+  replayed();
+  ASSERT_EQ(0, run(1, kernel(1).watch("/f")));
+  ASSERT_EQ(0, run(0, kernel(0).unlink("/f")));
+  EXPECT_EQ(replayed(), Kinds{Kind::kAttributes});
+  ASSERT_EQ(0, run(0, kernel(0).unlink("/g")));
+  EXPECT_EQ(replayed(), Kinds{Kind::kRemoveFile});
+}
+
+TEST_F(Replays, SkipOwnChangesAndThoseThatNobodyWatches) {
+  ASSERT_EQ(0, run(1, kernel(1).mkdir("/d/own")));
+  write_file("/d/own/f");
+  EXPECT_EQ(replayed(), Kinds());
+}
+
+}  // namespace
+}  // namespace cairn

@@ -1,0 +1,178 @@
+"""inotify events for the changes of another mount (`-o inotify`). CAIRN_KILLS sets the number of kills and remounts."""
+
+import contextlib
+import os
+import random
+import signal
+import subprocess
+import threading
+
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
+from support.inotify import Watcher
+from support.restarts import LONG_SESSIONS, Mount
+from support.tree_tools import assert_consistent, attempt, cairn, read, refused, start, tmpfs_on, write
+
+BEFORE = "mkdir d d/e empty; echo 1 > f; echo 1 > g; echo 1 > d/x; ln g g2; echo 1 > run; chmod +x run"
+WATCHED = (".", "f", "g", "d", "d/e", "d/x", "empty", "run")
+CHANGES = ["echo 1 > new", "echo 2 >> f", "echo 2 > f", "truncate -s 0 f", "chmod 600 f", "chmod 700 d", "rm f", "rm g2", "mv f h", "mv f d/f",
+           "mv f d/x", "echo 2 > tmp; mv tmp f", "ln f h", "ln -s f link", "mkfifo pipe", "mkdir new", "rmdir empty", "mv d d2", "mv d/e e",
+           "mv -T d empty", "rm -r d", "rm f; echo 2 > f", "mkdir new; rmdir new", "mv f h; mv h i", "echo 2 > run"]
+
+
+def start_pair(cluster, options="inotify"):
+    """Returns the path of the writer's mount, and the watcher's Mount."""
+    cluster.configure(LONG_SESSIONS)
+    writer, = start(cluster)
+    cairn("changes", "on", writer)
+    return writer, Mount(cluster, "watcher", options)
+
+
+def events_until_marker(watcher, writer, name="marker"):
+    cairn("sync", writer)
+    os.mkdir(f"{writer}/{name}")
+    return [event for event in watcher.until(("create", name), PATIENCE) if event[1] != name]
+
+
+def helpers_of(mount):
+    found = run(["pgrep", "-P", str(mount.process())], check=False).stdout
+    return [int(pid) for pid in found.split()]
+
+
+def events_are_those_of_local_changes(cluster):
+    writer, mount = start_pair(cluster)
+    heard = {}
+    for where, top in (("local", mount.path), ("foreign", writer)):
+        cases = [f"{where}{number}" for number in range(len(CHANGES))]
+        run(["sh", "-ec", "\n".join(f"mkdir {case}; cd {case}; {BEFORE}; cd .." for case in cases)], cwd=top)
+        with Watcher(mount.path, ".") as watcher:
+            events_until_marker(watcher, writer, f"{where}-before")
+            wait_for("the replays", lambda: cluster.metrics(mount.path)["cairn_mount_replays_waiting"] == 0)
+            for path in (f"{case}/{path}" for case in cases for path in WATCHED):
+                watcher.add(path)
+            run(["sh", "-ec", "\n".join(f"cd {case}; {change}; cd .." for case, change in zip(cases, CHANGES))], cwd=top)
+            events = events_until_marker(watcher, writer, f"{where}-after")
+            wait_for("the replays", lambda: cluster.metrics(mount.path)["cairn_mount_replays_waiting"] == 0)
+            events += watcher.read()
+        heard[where] = [{(word, path.replace(f"{case}/", "")) for word, path in events if f"{case}/" in path} for case in cases]
+    same = 0
+    for change, local, foreign in zip(CHANGES, heard["local"], heard["foreign"]):
+        same += local == foreign
+        if local != foreign:
+            print(f"        {change}: lacks {sorted(local - foreign)}, adds {sorted(foreign - local)}")
+        assert {path for _, path in local} <= {path for _, path in foreign}, change
+    assert same >= 15, same
+    assert run(["diff", "-r", "--no-dereference", "-x", "pipe", *(f"{writer}/{where}7" for where in heard)]).stdout == ""
+
+
+def programs_keep_their_names_and_mounts(cluster):
+    writer, mount = start_pair(cluster)
+    with Watcher(mount.path, ".") as watcher, contextlib.ExitStack() as stack:
+        run(["sh", "-ec", "mkdir -p d/inner; echo old > f; cp /bin/true run"], cwd=writer)
+        opened = stack.enter_context(open(f"{mount.path}/f", "ab", buffering=0))
+        stack.enter_context(tmpfs_on(f"{mount.path}/d/inner"))
+        watcher.add("d")
+        write(f"{mount.path}/d/inner/kept")
+        assert {"d", "f", "run"} <= {path for _, path in events_until_marker(watcher, writer)}
+        assert os.readlink(f"/proc/self/fd/{opened.fileno()}") == f"{mount.path}/f"
+
+        for there, back in (("d", "e"), ("e", "d")):
+            run(["sh", "-ec", f"touch {there}/x; mv {there} {back}; echo new >> f"], cwd=writer)
+            events = events_until_marker(watcher, writer, f"marker-{back}")
+            assert {("move_self", "[d]"), ("attrib", "d/x"), ("attrib", "f")} <= set(events) and ("modify", "f") not in events, events
+            assert os.path.exists(f"{mount.path}/{back}/inner/kept")
+        opened.write(b"own\n")
+        assert read(f"{writer}/f") == b"old\nnew\nnew\nown\n"
+
+        watcher.add("run")
+        with open(f"{writer}/run", "ab") as program:
+            program.write(b"x")
+        assert ("close_write", "run") not in events_until_marker(watcher, writer, "marker-run")
+
+
+class Churn(threading.Thread):
+    """Changes a few names at random. `model` has the content of each."""
+
+    def __init__(self, top):
+        super().__init__()
+        self.top, self.model, self.error, self.stopping = top, {}, None, threading.Event()
+
+    def run(self):
+        chooser = random.Random(1)
+        try:
+            for step in iter(lambda: self.stopping.wait(0.004) or chooser.getrandbits(30) + 2, True):
+                name, other = chooser.sample("abcdef", 2)
+                if name not in self.model:
+                    self.model[name] = b"%d" % step
+                    write(f"{self.top}/{name}", self.model[name])
+                    continue
+                assert read(f"{self.top}/{name}") == self.model[name]
+                if step % 2:
+                    os.rename(f"{self.top}/{name}", f"{self.top}/{other}")
+                    self.model[other] = self.model[name]
+                else:
+                    os.unlink(f"{self.top}/{name}")
+                del self.model[name]
+        except (OSError, AssertionError) as error:
+            self.error = error
+
+
+def no_replay_reaches_the_tree_through_kills_and_remounts(cluster):
+    writer, mount = start_pair(cluster)
+    os.mkdir(f"{writer}/t")
+    churn = Churn(f"{writer}/t")
+    last = {}
+    with Watcher(mount.path, "t") as watcher:
+        def listen(seconds):
+            events = watcher.read(seconds)
+            last.update((path[2:], word not in ("delete", "moved_from")) for word, path in events if path.startswith("t/"))
+            return events
+
+        churn.start()
+        try:
+            for number in range(int(os.environ.get("CAIRN_KILLS", 12))):
+                listen(0)
+                wait_for("a replay", lambda: listen(1) or churn.error)
+                if number % 12 == 10:
+                    os.kill(helpers_of(mount)[-1], signal.SIGKILL)
+                if number % 12 == 11:
+                    name = wait_for("a leader", cluster.leader)
+                    cluster.kill(name)
+                    cluster.start(name)
+                (mount.remount if number % 4 == 3 else mount.kill)()
+        finally:
+            churn.stopping.set()
+            churn.join()
+        assert not churn.error, churn.error
+        wait_for("the last events", lambda: not listen(1) and {name for name in last if last[name]} == set(churn.model))
+    for top in (writer, mount.path):
+        assert {name: read(f"{top}/t/{name}") for name in os.listdir(f"{top}/t")} == churn.model
+    assert "cairn-inotify" not in attempt("watch", writer, "--since", "1d", "--once").stdout
+    mount.check_nothing_lost()
+    assert_consistent(cluster)
+
+
+def the_option_says_what_it_needs(cluster):
+    plain, = start(cluster)
+    os.mkdir(f"{plain}/t")
+    os.mkdir(f"{cluster.folder}/ro")
+    refused("read-only bind mount", "mount", cluster.masters(), f"{cluster.folder}/ro", "-o", "ro,inotify")
+    mount = Mount(cluster, "watcher", "inotify=all,subdir=/t,norestart")
+    wait_for("the warning", lambda: any("cairn changes on" in line for line in mount.events("mount.no_inotify")))
+    os.mkdir(f"{plain}/t/u")
+    cairn("changes", "on", f"{plain}/t/u")
+    with Watcher(mount.path, "u") as watcher:
+        write(f"{plain}/t/u/f")
+        assert watcher.until(("close_write", "u/f"), PATIENCE)[0] == ("create", "u/f")
+    assert "cairn_mount_replayed_total" not in cluster.metrics(plain)
+    replayer, = helpers_of(mount)
+    with subprocess.Popen(["sh", "-c", "while :; do mkdir t/u/x; rmdir t/u/x; done"], cwd=plain) as flood:
+        try:
+            run([CAIRN, "umount", mount.path])
+        finally:
+            flood.kill()
+    wait_ended("the replayer", replayer)
+
+
+if __name__ == "__main__":
+    main([events_are_those_of_local_changes, programs_keep_their_names_and_mounts, no_replay_reaches_the_tree_through_kills_and_remounts,
+          the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)

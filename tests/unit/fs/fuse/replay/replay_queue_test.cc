@@ -1,0 +1,72 @@
+#include "fs/fuse/replay/replay_queue.h"
+
+#include <gtest/gtest.h>
+
+namespace cairn {
+namespace {
+
+class ReplayQueueTest : public ::testing::Test {
+ protected:
+  static constexpr InodeId kInbox{2}, kStaging{3};
+
+  void add(InodeId directory, const char* name, ChangeKind kind = ChangeKind::kCreated) {
+    queue.add({.kind = kind, .inode = InodeId(9), .place = {.directory = directory, .name = name}});
+  }
+  std::string replayed() {
+    std::string names;
+    for (const ForeignChange* change = queue.begin_next(); change != nullptr; change = queue.begin_next()) {
+      names += change->place.name.empty() ? "." : change->place.name;
+      queue.done();
+    }
+    return names;
+  }
+
+  ReplayQueue queue;
+};
+
+TEST_F(ReplayQueueTest, ANewWatchGetsTheChangesSinceTheLastScan) {
+  add(kStaging, "a");
+  add(kInbox, "b");
+  const uint64_t end = queue.decidable_end();
+  add(kStaging, "c");
+  EXPECT_FALSE(queue.needs_scan(end, [](InodeId /*inode*/) { return false; }));
+  EXPECT_EQ(replayed(), "");
+  queue.scanned(end, {kInbox});
+  EXPECT_EQ(queue.oldest_serial(), 2U);
+  EXPECT_EQ(replayed(), "b");
+  queue.scanned(queue.decidable_end(), {kStaging});
+  EXPECT_EQ(replayed(), "c");
+  EXPECT_EQ(queue.oldest_serial(), queue.next_serial());
+}
+
+TEST_F(ReplayQueueTest, ChangesInANewDirectoryWaitUntilItsCreationIsReplayed) {
+  add(kInbox, "d");
+  add(kStaging, "f");
+  queue.scanned(queue.decidable_end(), {kInbox});
+  EXPECT_EQ(replayed(), "d");
+  queue.scanned(queue.decidable_end(), {kInbox, kStaging});
+  EXPECT_EQ(replayed(), "f");
+}
+
+TEST_F(ReplayQueueTest, NoEarlierChangeOfANameFollowsItsMove) {
+  queue.scanned(0, {kInbox});
+  add(kStaging, "a");
+  queue.add({.kind = ChangeKind::kMoved, .place = {kInbox, "", "b"}, .from = {kStaging, "", "a"}});
+  EXPECT_EQ(replayed(), "b");
+  queue.scanned(0, {kInbox, kStaging});
+  EXPECT_EQ(replayed(), "");
+}
+
+TEST_F(ReplayQueueTest, AGapReachesEachWatchAndMemoryIsBounded) {
+  queue.add_gap();
+  queue.scanned(0, {kInbox});
+  add(kInbox, "w", ChangeKind::kWritten);
+  add(kInbox, "w", ChangeKind::kWritten);
+  EXPECT_EQ(replayed(), ".w");
+  for (size_t i = 0; i < 2 * ReplayQueue::kAsideMax; ++i)
+    add(kStaging, "f");
+  EXPECT_EQ(queue.size(), ReplayQueue::kAsideMax);
+}
+
+}  // namespace
+}  // namespace cairn

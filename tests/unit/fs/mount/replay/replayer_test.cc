@@ -1,0 +1,63 @@
+// The parts of the replayer that need real processes and files, but no mount.
+#include <csignal>
+#include <fcntl.h>
+#include <filesystem>
+#include <gtest/gtest.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/mount/replay/real_replayer.h"
+#include "fs/mount/replay/replayed_calls.h"
+#include "fs/mount/replay/watch_scan.h"
+
+namespace cairn {
+namespace {
+
+// Returns a child that has locked these bytes, and is stopped.
+pid_t child_with_locks(int file, std::initializer_list<off_t> bytes) {
+  const pid_t child = ::fork();
+  if (child != 0) return ::waitpid(child, nullptr, WUNTRACED);
+  for (const off_t offset : bytes) {
+    struct flock byte{};
+    byte.l_type = F_WRLCK;
+    byte.l_start = offset;
+    byte.l_len = 1;
+    ::fcntl(file, F_SETLK, &byte);
+  }
+  (void)::raise(SIGSTOP);
+  ::_exit(0);
+}
+
+TEST(RealReplayerTest, KnowsEarlierReplayersExactlyAsLongAsTheyLive) {
+  const OwnedFile memory(::memfd_create("state", MFD_CLOEXEC));
+  const pid_t child = child_with_locks(memory.fd(), {700, 20});
+  const std::unique_ptr<RealWorld> world = RealWorld::make({});
+  RealReplayer replayer(*world, "/mnt", memory.fd());
+  EXPECT_TRUE(replayer.is_replayer(20) && replayer.is_replayer(700));
+  EXPECT_FALSE(replayer.accept_ticket("guess", 21) || replayer.is_replayer(21));
+  ::kill(child, SIGKILL);
+  ::waitpid(child, nullptr, 0);
+  EXPECT_FALSE(replayer.is_replayer(20) || replayer.is_replayer(700));
+}
+
+TEST(ReplayedCallsTest, NeverReachAnotherFilesystem) {
+  std::string top = std::filesystem::temp_directory_path() / "cairn-replay-XXXXXX";
+  ASSERT_NE(::mkdtemp(top.data()), nullptr);
+  std::filesystem::create_directory(top + "/d");
+  ReplayedCalls calls;
+  EXPECT_FALSE(calls.make("ticket", top, {.kind = ReplayCall::Kind::kRemoveDirectory, .at = {".", "d"}}));
+  EXPECT_EQ(std::filesystem::remove_all(top), 2U);
+}
+
+TEST(WatchScanTest, FindsTheWatchesOfOneMount) {
+  std::set<uint64_t> inodes;
+  add_watches(
+      "pos:\t0\nino:\t1057\ninotify wd:2 ino:2a sdev:4b mask:fce\ninotify wd:1 ino:7 sdev:80004b mask:2\n"
+      "fanotify ino:ff sdev:4b mflags:0\nfanotify sdev:4b mflags:0",
+      0x4b, inodes);
+  EXPECT_EQ(inodes, (std::set<uint64_t>{0x2a, 0xff}));
+}
+
+}  // namespace
+}  // namespace cairn
