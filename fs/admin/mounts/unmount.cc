@@ -90,6 +90,16 @@ Result<Unmounted> wait_until_ended(Disk& disk, const MountRecord& record, const 
   return Unmounted{.mountpoint = record.mountpoint};
 }
 
+// With -o inotify, the mount is busy during each replayed call. Sets errno.
+bool unmount_when_idle(const std::string& target) {
+  constexpr int kAttemptsWhileBusy = 200;
+  for (int attempt = 1; ::umount2(target.c_str(), 0) != 0; ++attempt) {
+    if (errno != EBUSY || attempt == kAttemptsWhileBusy) return false;
+    ::poll(nullptr, 0, 1);
+  }
+  return true;
+}
+
 }  // namespace
 
 void sync_mounts(const std::string& path, const std::function<void(const Error&)>& failed) {
@@ -133,7 +143,7 @@ Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportSt
     if (Result<void> synced = sync_device(*disk, place->device_minor); !synced) return synced.error();
   }
   const std::optional<MountOutcome> outcome = record ? MountOutcome::of_process(record->process.pid) : std::nullopt;
-  if (mounted && ::umount2(target.c_str(), 0) != 0) {
+  if (mounted && !unmount_when_idle(target)) {
     Error error = errno_error("umount " + target);
     if (error.code == ErrorCode::kBusy)
       return Error(error.code, "umount " + target + ": target is busy; 'lsof " + target + "' lists the open files");
