@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Measure lists of changes: their cost for a writer, the delay until a line appears, their space, and the speed of reading.
+"""Measure lists of changes: their cost for a writer, the delay until a line or an event appears, their space, and the speed of reading.
 
   changes.py [--files 4000] [--rounds 7] [--readers 1000] [--dir /var/tmp]
 
-The writer unpacks an archive of small files with tar. Readers use another mount. The rounds alternate between the cases.
+The writer unpacks an archive of small files with tar. Readers and inotify watchers use other mounts. The rounds alternate between the cases.
 """
 
 import argparse
@@ -18,27 +18,30 @@ import tarfile
 import tempfile
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 from figures import record
 from upkeep import TESTS, run
 
 sys.path.insert(0, TESTS)
 from local_cluster import CAIRN, Cluster, wait_for  # noqa: E402
+from support.inotify import Watcher  # noqa: E402
 
 FILES_PER_DIRECTORY = 50
 READERS_PER_MOUNT = 250  # further ones would poll
 
 
-def make_archive(path: str, files: int) -> None:
+def make_archive(path: str, files: int, directories: bool = True) -> None:
     with tarfile.open(path, "w") as archive:
         for number in range(files):
-            member = tarfile.TarInfo(f"project/module{number // FILES_PER_DIRECTORY}/source_file_{number}.c")
+            directory = f"project/module{number // FILES_PER_DIRECTORY}/" if directories else ""
+            member = tarfile.TarInfo(f"{directory}source_file_{number}.c")
             member.size = 2000
             archive.addfile(member, io.BytesIO(os.urandom(member.size)))
 
 
 def unpack_seconds(archive: str, directory: str) -> float:
-    os.mkdir(directory)
+    os.makedirs(directory, exist_ok=True)
     begin = time.monotonic()
     run("tar", "-x", "-f", archive, "-C", directory)
     run(CAIRN, "sync", directory)
@@ -103,6 +106,40 @@ def delays(cluster: Cluster) -> None:
     print(f"from close to its line: median {statistics.median(took):.0f} ms, at most {max(took):.0f} ms", flush=True)
 
 
+def events(cluster: Cluster, arguments: argparse.Namespace) -> None:
+    """All files go into one directory, which a mount with -o inotify watches in every other round."""
+    writer, watching = cluster.mounts[0], cluster.mount("watching", "inotify")
+    took = []
+    with Watcher(watching, "t/inbox") as watcher:
+        for number in range(100):
+            time.sleep(0.05 + number % 7 / 200)
+            with open(f"{writer}/t/inbox/event{number}", "wb") as f:
+                f.write(b"data")
+            begin = time.monotonic()
+            watcher.until(("close_write", f"t/inbox/event{number}"), 60)
+            took.append((time.monotonic() - begin) * 1000)
+    archive = f"{cluster.folder}/flat.tar"
+    make_archive(archive, arguments.files, directories=False)
+    rates: dict[str, list[float]] = {"unwatched": [], "watched": [], "replayed": []}
+    for number in range(2 * min(arguments.rounds, 3)):
+        os.mkdir(f"{writer}/t/flat{number}")
+        with Watcher(watching, *([f"t/flat{number}"] if number % 2 else [])) as watcher, ThreadPoolExecutor() as pool:
+            begin = time.monotonic()
+            unpacking = pool.submit(unpack_seconds, archive, f"{writer}/t/flat{number}")
+            closed = 0
+            while number % 2 and closed < arguments.files:
+                heard = watcher.read(60)
+                assert heard, f"only {closed} files were replayed"
+                closed += sum(word == "close_write" for word, _ in heard)
+            if number % 2:
+                rates["replayed"].append(arguments.files / (time.monotonic() - begin))
+            rates["watched" if number % 2 else "unwatched"].append(arguments.files / unpacking.result())
+    cluster.umount(watching)
+    record("inotify", median_ms=statistics.median(took), longest_ms=max(took), **rates)
+    print(f"from close to its event: median {statistics.median(took):.0f} ms, at most {max(took):.0f} ms; files/s:",
+          ", ".join(f"{case} {statistics.median(values):.0f}" for case, values in rates.items()), flush=True)
+
+
 def history(cluster: Cluster, archive: str) -> None:
     writer, reader = cluster.mounts[:2]
     run(CAIRN, "changes", "on", f"{writer}/history")
@@ -138,6 +175,7 @@ def main() -> None:
         run(CAIRN, "changes", "on", f"{writer}/t")
         delays(cluster)
         writer_rates(cluster, archive, arguments)
+        events(cluster, arguments)
         history(cluster, archive)
     finally:
         cluster.clean()
