@@ -212,7 +212,7 @@ Result<void> sort_out_plain_name(Disk& disk, const std::string& folder, uint32_t
   if (is_whole && *is_whole) return {};
   const Result<bool> is_misnamed = CompressedFile::is_whole(disk, plain);
   if (!is_misnamed) return is_misnamed.error();
-  Result<void> done = is_whole ? disk.rename(compressed, compressed + ".replaced") : Result<void>();
+  Result<void> done = is_whole ? disk.rename(compressed, compressed + ".incomplete") : Result<void>();
   if (done && *is_misnamed) done = disk.rename(plain, compressed);
   return done ? disk.sync_folder(folder) : done;
 }

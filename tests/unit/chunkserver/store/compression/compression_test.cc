@@ -319,7 +319,7 @@ TEST_F(Compression, APlainBackupReplacesATruncatedFile) {
   t_.new_world();
   t_.open();
   EXPECT_EQ(t_.unreadable(), 0U);
-  EXPECT_EQ(t_.files(".replaced"), 1U);
+  EXPECT_EQ(t_.files(".incomplete"), 1U);
 }
 
 TEST_F(Compression, AnOpenFileThatWasRemovedIsPutBack) {
