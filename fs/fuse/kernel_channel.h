@@ -111,6 +111,8 @@ class KernelChannel final : public KernelNotifications {
   Task<int> notify(Notification what, std::shared_ptr<std::atomic<bool>> begun) override;
   bool expires_names() const override { return expires_names_; }
 
+  // See KernelDevice::awaits().
+  bool awaits(uint64_t request) const { return device_->awaits(request); }
   // See KernelDevice::about().
   std::string about(int thread, const char* file) const { return device_->about(thread, file); }
   // See KernelDevice::system_call().

@@ -24,6 +24,7 @@ class SimReplayer final : public Replayer {
   bool accept_ticket(std::string_view ticket, uint32_t /*process*/) override {
     return ticket == std::to_string(thread_);
   }
+  bool was_replayer(uint32_t process) const override { return kernel_.has_replayers_lock(process); }
   bool is_replayer(uint32_t process) override { return kernel_.has_replayers_lock(process); }
 
  private:

@@ -1,6 +1,7 @@
 """inotify events for the changes of another mount (`-o inotify`). CAIRN_KILLS sets the number of kills and remounts."""
 
 import contextlib
+import ctypes
 import os
 import random
 import signal
@@ -12,6 +13,7 @@ from support.inotify import Watcher
 from support.restarts import LONG_SESSIONS, Mount
 from support.tree_tools import assert_consistent, attempt, cairn, read, refused, start, tmpfs_on, write
 
+AT_FDCWD, RENAME_EXCHANGE = -100, 2
 BEFORE = "mkdir d d/e empty; echo 1 > f; echo 1 > g; echo 1 > d/x; ln g g2; echo 1 > run; chmod +x run"
 WATCHED = (".", "f", "g", "d", "d/e", "d/x", "empty", "run")
 CHANGES = ["echo 1 > new", "echo 2 >> f", "echo 2 > f", "truncate -s 0 f", "chmod 600 f", "chmod 700 d", "rm f", "rm g2", "mv f h", "mv f d/f",
@@ -27,10 +29,13 @@ def start_pair(cluster, options="inotify"):
     return writer, Mount(cluster, "watcher", options)
 
 
-def events_until_marker(watcher, writer, name="marker"):
+def events_until_marker(cluster, mount, watcher, writer, name="marker"):
+    """The events of a new watch may follow the marker's."""
     cairn("sync", writer)
     os.mkdir(f"{writer}/{name}")
-    return [event for event in watcher.until(("create", name), PATIENCE) if event[1] != name]
+    events = watcher.until(("create", name), PATIENCE)
+    wait_for("the replays", lambda: cluster.metrics(mount.path)["cairn_mount_replays_waiting"] == 0)
+    return [event for event in events + watcher.read() if event[1] != name]
 
 
 def helpers_of(mount):
@@ -45,14 +50,11 @@ def events_are_those_of_local_changes(cluster):
         cases = [f"{where}{number}" for number in range(len(CHANGES))]
         run(["sh", "-ec", "\n".join(f"mkdir {case}; cd {case}; {BEFORE}; cd .." for case in cases)], cwd=top)
         with Watcher(mount.path, ".") as watcher:
-            events_until_marker(watcher, writer, f"{where}-before")
-            wait_for("the replays", lambda: cluster.metrics(mount.path)["cairn_mount_replays_waiting"] == 0)
+            events_until_marker(cluster, mount, watcher, writer, f"{where}-before")
             for path in (f"{case}/{path}" for case in cases for path in WATCHED):
                 watcher.add(path)
             run(["sh", "-ec", "\n".join(f"cd {case}; {change}; cd .." for case, change in zip(cases, CHANGES))], cwd=top)
-            events = events_until_marker(watcher, writer, f"{where}-after")
-            wait_for("the replays", lambda: cluster.metrics(mount.path)["cairn_mount_replays_waiting"] == 0)
-            events += watcher.read()
+            events = events_until_marker(cluster, mount, watcher, writer, f"{where}-after")
         heard[where] = [{(word, path.replace(f"{case}/", "")) for word, path in events if f"{case}/" in path} for case in cases]
     same = 0
     for change, local, foreign in zip(CHANGES, heard["local"], heard["foreign"]):
@@ -72,21 +74,27 @@ def programs_keep_their_names_and_mounts(cluster):
         stack.enter_context(tmpfs_on(f"{mount.path}/d/inner"))
         watcher.add("d")
         write(f"{mount.path}/d/inner/kept")
-        assert {"d", "f", "run"} <= {path for _, path in events_until_marker(watcher, writer)}
+        assert {"d", "f", "run"} <= {path for _, path in events_until_marker(cluster, mount, watcher, writer)}
         assert os.readlink(f"/proc/self/fd/{opened.fileno()}") == f"{mount.path}/f"
 
         for there, back in (("d", "e"), ("e", "d")):
             run(["sh", "-ec", f"touch {there}/x; mv {there} {back}; echo new >> f"], cwd=writer)
-            events = events_until_marker(watcher, writer, f"marker-{back}")
+            events = events_until_marker(cluster, mount, watcher, writer, f"marker-{back}")
             assert {("move_self", "[d]"), ("attrib", "d/x"), ("attrib", "f")} <= set(events) and ("modify", "f") not in events, events
             assert os.path.exists(f"{mount.path}/{back}/inner/kept")
         opened.write(b"own\n")
         assert read(f"{writer}/f") == b"old\nnew\nnew\nown\n"
 
+        os.mkdir(f"{writer}/other")
+        assert not ctypes.CDLL(None).renameat2(AT_FDCWD, f"{writer}/d".encode(), AT_FDCWD, f"{writer}/other".encode(), RENAME_EXCHANGE)
+        assert ("attrib", "d") in events_until_marker(cluster, mount, watcher, writer, "marker-exchange")
+        assert f" {mount.path}/" in read("/proc/self/mountinfo").decode()
+        stack.callback(run, ["umount", f"{mount.path}/other/inner"], check=False)
+
         watcher.add("run")
         with open(f"{writer}/run", "ab") as program:
             program.write(b"x")
-        assert ("close_write", "run") not in events_until_marker(watcher, writer, "marker-run")
+        assert ("close_write", "run") not in events_until_marker(cluster, mount, watcher, writer, "marker-run")
 
 
 class Churn(threading.Thread):
@@ -163,6 +171,12 @@ def the_option_says_what_it_needs(cluster):
     with Watcher(mount.path, "u") as watcher:
         write(f"{plain}/t/u/f")
         assert watcher.until(("close_write", "u/f"), PATIENCE)[0] == ("create", "u/f")
+        cairn("trash", "set", f"{plain}/t/u", "1h")
+        os.mkdir(f"{plain}/t/u/d")
+        watcher.until(("create", "u/d"), PATIENCE)
+        os.stat(f"{mount.path}/u/d")
+        os.rmdir(f"{plain}/t/u/d")
+        watcher.until(("delete", "u/d"), PATIENCE)
     assert "cairn_mount_replayed_total" not in cluster.metrics(plain)
     replayer, = helpers_of(mount)
     with subprocess.Popen(["sh", "-c", "while :; do mkdir t/u/x; rmdir t/u/x; done"], cwd=plain) as flood:

@@ -187,6 +187,18 @@ Task<void> prepare_extension(Mount& mount, InodeRef inode, uint64_t end) {
   if (inode->cleared_end() != 0) co_await drop_cleared_page(mount, inode);
 }
 
+constexpr int kOpensForExecve = 040;  // __FMODE_EXEC
+
+// The file has become executable during a replayed close. execve() would fail with ETXTBSY just after this answer.
+Task<void> wait_for_replayer(Mount& mount, InodeId file) {
+  constexpr Duration kWaitMax = std::chrono::seconds(5);
+  constexpr Duration kPoll = std::chrono::microseconds(200);
+  for (const TimePoint end = mount.clock.now() + kWaitMax; mount.replayed_open == file && mount.clock.now() < end;) {
+    const Result<void> slept = co_await mount.tasks.sleep_for(kPoll);
+    if (!slept) break;
+  }
+}
+
 }  // namespace
 
 Task<void> drop_cleared_page(Mount& mount, InodeRef inode) {
@@ -225,6 +237,7 @@ Task<void> create(Mount& mount, Reply reply, InodeId parent, std::string name, C
 }
 
 Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_id, Caller caller) {
+  if (mount.replayed_open == id && (flags & kOpensForExecve) != 0) co_await wait_for_replayer(mount, id);
   InodeRef inode = mount.inodes.get(id);
   if (mount.throttle.is_on() && (flags & O_TRUNC) != 0) co_await mount.throttle.change(&reply, id);
   Result<FileSystem::Opened> opened = co_await open_file(mount, inode, flags, kill_set_id, caller);

@@ -53,6 +53,7 @@ struct Mount {
   RenameRaces races{clock, inodes};
   BusyOpeners openers;
   CommandProofs proofs;
+  InodeId replayed_open;    // the replayer may have this file open for writing
   uint32_t lock_waits = 0;  // requests that wait for a lock
 };
 

@@ -19,6 +19,10 @@ constexpr Duration kOwnChangeCountsFor = std::chrono::minutes(2);
 // To read a file's size makes its writer commit, and each commit is another change.
 constexpr Duration kModifyPause = std::chrono::milliseconds(200);
 
+std::string whole_path(const ForeignChange::Place& place) {
+  return place.name.empty() ? std::string() : place.path + '/' + place.name;
+}
+
 Finds ghost_kind(bool is_directory) {
   return is_directory ? Finds::kGhostDirectory : Finds::kGhostFile;
 }
@@ -74,6 +78,11 @@ Task<Result<ChangeReplay::Sight>> ChangeReplay::look_at(const ForeignChange::Pla
   const KernelInode* known = kernel_inode(sight.truth->inode);
   const bool may_have_name = known != nullptr && !known->is_directory() && known->has_several_names();
   sight.is_live = sight.exists() && (sight.truth->inode == sight.name.outdated || may_have_name);
+  had = kernel_inode(sight.name.outdated);
+  if (sight.is_live || had == nullptr || !had->is_directory()) co_return sight;
+  const Result<AttributesView> elsewhere = co_await mount_.file_system.get_attributes(sight.name.outdated);
+  if (!elsewhere && is_masters_trouble(elsewhere.code())) co_return elsewhere.error();
+  sight.keeps_directory = elsewhere && elsewhere->attributes.nlink > 0;
   co_return sight;
 }
 
@@ -93,30 +102,28 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::call(Kind kind, Sight at, Sigh
   co_return outcome;
 }
 
-// For a name that exists.
+// For a name that exists, or that keeps a directory.
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::raise_attributes(Sight at) {
-  if (at.truth) at.name.inode = at.truth->inode;
-  return call(Kind::kAttributes, at.finding(Finds::kTruth));
+  if (at.truth) at.name.inode = at.keeps_directory ? at.name.outdated : at.truth->inode;
+  return call(Kind::kAttributes, at.finding(at.keeps_directory ? Finds::kInode : Finds::kTruth));
 }
 
 // Raises IN_ATTRIB for the watchers of the inode itself, and IN_DELETE_SELF if it is gone. A file gets a name in the
-// ghosts' directory for that. The kernel would take a real inode that it has unlinked for dead.
-Task<Result<ChangeReplay::Outcome>> ChangeReplay::tell_inode(InodeId inode) {
+// ghosts' directory for that. So does a directory that is gone, if the kernel has no name for it. The kernel would take
+// a real inode that it has unlinked for dead. `path`: where a directory may be, if the kernel does not know.
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::tell_inode(InodeId inode, std::string path) {
   const KernelInode* known = kernel_inode(inode);
-  if (known == nullptr || !queue_.is_watched(inode)) co_return Outcome::kRaised;
+  if (known == nullptr) co_return Outcome::kRaised;
+  const bool is_directory = known->is_directory();
+  const bool is_nameless = kernel_inode(known->parent()) == nullptr;
+  const std::optional<std::string> kernels = is_directory ? kernels_path(inode) : std::nullopt;
+  const Result<AttributesView> view = co_await mount_.file_system.get_attributes(inode);
+  if (!view && is_masters_trouble(view.code())) co_return view.error();
+  const bool is_gone = view.failed_with(ErrorCode::kStale);
   Sight at = in_ghost_home(inode).finding(Finds::kInode);
-  Kind kind = Kind::kAttributes;
-  if (known->is_directory()) {
-    std::optional<std::string> path = kernels_path(inode);
-    if (!path) co_return Outcome::kFailed;
-    at = {.name = {.inode = inode}, .path = std::move(*path)};
-  } else {
-    const Result<AttributesView> view = co_await mount_.file_system.get_attributes(inode);
-    if (!view && is_masters_trouble(view.code())) co_return view.error();
-    if (view.failed_with(ErrorCode::kStale)) kind = Kind::kRemoveFile;
-  }
-  const Result<Outcome> outcome = co_await call(kind, std::move(at));
-  co_return outcome;
+  if (is_directory && !(is_gone && is_nameless)) at = {.name = {.inode = inode}, .path = kernels.value_or(path)};
+  if (at.path.empty()) co_return Outcome::kFailed;
+  co_return co_await call(is_gone && !is_directory ? Kind::kRemoveFile : Kind::kAttributes, std::move(at));
 }
 
 // ---------------------------------------------------------------- names
@@ -124,7 +131,7 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::tell_inode(InodeId inode) {
 // If a program here has changed the name later, its event was the last one already.
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::leave(Sight from, bool is_directory, bool moves) {
   Result<Outcome> outcome = Outcome::kRaised;
-  if (from.is_live || (from.is_changed_here && from.exists())) {
+  if (!from.may_hide() || (from.is_changed_here && from.exists())) {
     outcome = co_await raise_attributes(std::move(from));
   } else if (moves) {
     outcome = co_await call(Kind::kMove, from.finding(ghost_kind(is_directory)),
@@ -139,7 +146,7 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::leave(Sight from, bool is_dire
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::arrive(Sight to, bool is_directory, bool moves) {
   Result<Outcome> outcome = Outcome::kRaised;
   if (to.is_changed_here && !to.exists()) co_return outcome;
-  if (to.is_live) {
+  if (!to.may_hide()) {
     outcome = co_await raise_attributes(std::move(to));
   } else if (moves) {
     outcome = co_await call(Kind::kMove, in_ghost_home(to.name.inode).finding(ghost_kind(is_directory)),
@@ -150,6 +157,21 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::arrive(Sight to, bool is_direc
   co_return outcome;
 }
 
+// Each half is a move from or to the ghosts' directory.
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::move_in_halves(Sight from, Sight to, bool is_directory) {
+  // A lookup of its new name moves the directory, and the old name can then be denied.
+  const bool moves_by_lookup = from.keeps_directory && to.exists() && to.truth->inode == from.name.outdated;
+  if (moves_by_lookup) {
+    const Result<Outcome> raised = co_await raise_attributes(std::move(to));
+    co_return raised ? Result<Outcome>(Outcome::kOvertaken) : raised;
+  }
+  Result<Outcome> left = Outcome::kRaised;
+  if (kernel_inode(from.name.directory) != nullptr) left = co_await leave(std::move(from), is_directory, true);
+  if (!left || kernel_inode(to.name.directory) == nullptr) co_return left;
+  const Result<Outcome> arrived = co_await arrive(std::move(to), is_directory, true);
+  co_return arrived && *left == Outcome::kOvertaken ? left : arrived;
+}
+
 // If the kernel has the inode under its old name, it really moves it, with the mounts below it.
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::move(const ForeignChange* change) {
   const bool is_directory = change->type == FileType::kDirectory;
@@ -158,30 +180,20 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::move(const ForeignChange* chan
   const Result<Sight> to = co_await look_at(&change->place, change->inode);
   if (!to) co_return to.error();
   const bool is_real = from->name.outdated == change->inode && !from->is_live;
-  const bool tells_from = queue_.is_watched(change->from.directory);
-  const bool tells_to = queue_.is_watched(change->place.directory);
-  const bool may_leave = !from->is_live && !(from->is_changed_here && from->exists());
-  const bool may_arrive = !to->is_live && !(to->is_changed_here && !to->exists());
+  const bool has_both =
+      kernel_inode(change->from.directory) != nullptr && kernel_inode(change->place.directory) != nullptr;
+  const bool may_leave = (is_real || from->may_hide()) && !(from->is_changed_here && from->exists());
+  const bool may_arrive = to->may_hide() && !(to->is_changed_here && !to->exists());
   Result<Outcome> outcome = Outcome::kFailed;
-  if (may_leave && may_arrive && (is_real || (tells_from && tells_to))) {
+  if (may_leave && may_arrive && (is_real || has_both)) {
     outcome = co_await call(Kind::kMove, from->finding(is_real ? Finds::kInode : ghost_kind(is_directory)),
                             to->finding(Finds::kNothing));
   }
-  if (!outcome || *outcome == Outcome::kOvertaken || (*outcome == Outcome::kRaised && is_real)) co_return outcome;
-  const bool has_moved = *outcome == Outcome::kRaised;
-  outcome = co_await tell_inode(change->inode);
-  if (!outcome || has_moved) co_return outcome ? Result<Outcome>(Outcome::kRaised) : outcome;
-  // To deny the old name of a directory would unmount the filesystems below it. A lookup of the new name moves it.
-  if (is_real && is_directory && to->exists()) {
-    outcome = co_await raise_attributes(*to);
-    co_return outcome ? Result<Outcome>(Outcome::kOvertaken) : outcome;
-  }
-  outcome = Outcome::kRaised;
-  if (tells_from) outcome = co_await leave(*from, is_directory, true);
-  if (!outcome || !tells_to) co_return outcome;
-  const bool is_overtaken = *outcome == Outcome::kOvertaken;
-  outcome = co_await arrive(*to, is_directory, true);
-  co_return outcome&& is_overtaken ? Result<Outcome>(Outcome::kOvertaken) : outcome;
+  if (!outcome || (*outcome == Outcome::kRaised && is_real)) co_return outcome;
+  if (*outcome == Outcome::kFailed) outcome = co_await move_in_halves(*from, *to, is_directory);
+  if (!outcome || *outcome == Outcome::kOvertaken) co_return outcome;
+  const Result<Outcome> told = co_await tell_inode(change->inode, whole_path(change->place));
+  co_return told ? outcome : told;
 }
 
 // ---------------------------------------------------------------- content and attributes
@@ -200,7 +212,13 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch_live(Sight at, Kind kind
       modified_at_ = mount_.clock.now();
       (void)co_await mount_.file_system.get_attributes(truth.inode);
     }
+    if (kind == Kind::kCloseWrite) mount_.replayed_open = truth.inode;
     outcome = co_await call(kind, at);
+    mount_.replayed_open = {};
+    // The kernel has applied the size (ReplayGate::answer_attributes()).
+    KernelInode* known = kernel_inode(truth.inode);
+    const std::optional<KernelInode::Link> late = known != nullptr ? known->link_before(UINT64_MAX) : std::nullopt;
+    if (outcome && late && late->directory == kGhostHome) known->link_applied(*late);
   }
   if (outcome && *outcome != Outcome::kRaised) outcome = co_await raise_attributes(std::move(at));
   co_return outcome;
@@ -216,15 +234,16 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch(const ForeignChange* cha
   Result<Outcome> outcome = Outcome::kRaised;
   if (at->is_live || (is_same && kernel_inode(change->inode) != nullptr)) {
     outcome = co_await touch_live(*at, kind);
-  } else if (queue_.is_watched(change->place.directory) && !(at->is_changed_here && !at->exists())) {
+  } else if (kernel_inode(change->place.directory) != nullptr && !(at->is_changed_here && !at->exists())) {
     // An outdated name stays for the replay of its move or removal.
     const bool has_left = at->name.outdated == change->inode;
-    Sight ghost = at->finding(has_left ? Finds::kInode : ghost_kind(is_directory));
-    outcome = co_await call(has_left ? Kind::kAttributes : kind, std::move(ghost));
-    if (has_left) co_return outcome;
+    if (has_left) co_return co_await call(Kind::kAttributes, at->finding(Finds::kInode));
+    if (at->keeps_directory) co_return co_await raise_attributes(*at);
+    outcome = co_await call(kind, at->finding(ghost_kind(is_directory)));
   }
-  if (outcome && !is_same && *outcome != Outcome::kOvertaken) outcome = co_await tell_inode(change->inode);
-  co_return outcome;
+  if (!outcome || is_same || *outcome == Outcome::kOvertaken) co_return outcome;
+  const Result<Outcome> told = co_await tell_inode(change->inode);
+  co_return told ? outcome : told;
 }
 
 // ---------------------------------------------------------------- one change
@@ -232,7 +251,7 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch(const ForeignChange* cha
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::replay_once(const ForeignChange* change) {
   if (change->kind == ChangeKind::kMoved) co_return co_await move(change);
   if (change->kind >= ChangeKind::kWritten) co_return co_await touch(change);
-  if (!queue_.is_watched(change->place.directory)) co_return Outcome::kRaised;
+  if (kernel_inode(change->place.directory) == nullptr) co_return Outcome::kRaised;
   const bool is_directory = change->type == FileType::kDirectory;
   Result<Sight> at = co_await look_at(&change->place, change->inode);
   if (!at) co_return at.error();
@@ -245,14 +264,16 @@ Task<Result<void>> ChangeReplay::replay(const ForeignChange* change) {
   Result<Outcome> outcome = co_await tell_inode(change->replaced);
   if (outcome && (!has_name || change->kind == ChangeKind::kRemoved || change->with_content))
     outcome = co_await tell_inode(change->inode);
-  if (outcome && !has_name) outcome = co_await tell_inode(change->place.directory);
+  if (outcome && !has_name) outcome = co_await tell_inode(change->place.directory, change->place.path);
   for (int attempt = 0; outcome && has_name && attempt < kReplayAttempts; ++attempt) {
     outcome = co_await replay_once(change);
     if (outcome && *outcome == Outcome::kRaised) co_return Result<void>();
     if (outcome && *outcome == Outcome::kFailed) break;
   }
   // As when the mount's user may not write there. Most watchers then read the directory again.
-  if (outcome && has_name) outcome = co_await tell_inode(change->place.directory);
+  if (outcome && has_name) outcome = co_await tell_inode(change->place.directory, change->place.path);
+  if (outcome && change->from.directory != change->place.directory)
+    outcome = co_await tell_inode(change->from.directory, change->from.path);
   if (!outcome) co_return outcome.error();
   co_return Result<void>();
 }

@@ -17,9 +17,8 @@ namespace cairn {
 
 class ChangeReplay {
  public:
-  ChangeReplay(fuse_ops::Mount& mount, ReplayRules& rules, Replayer& replayer, const ReplayQueue& queue,
-               TaskGroup& tasks)
-      : mount_(mount), rules_(rules), replayer_(replayer), queue_(queue), tasks_(tasks) {}
+  ChangeReplay(fuse_ops::Mount& mount, ReplayRules& rules, Replayer& replayer, TaskGroup& tasks)
+      : mount_(mount), rules_(rules), replayer_(replayer), tasks_(tasks) {}
 
   // The kernel has names that only the mount's previous process knew, and programs may have changed any name.
   void taken_over() { taken_over_ = mount_.clock.now(); }
@@ -34,9 +33,12 @@ class ChangeReplay {
     std::string path;                 // of its directory
     std::optional<Attributes> truth;  // no value: the masters were not asked; inode 0: no such name
     bool is_live = false;             // the kernel has the true inode under this name
+    bool keeps_directory =
+        false;  // the kernel has a directory here that lives on elsewhere, perhaps with mounts below it
     bool is_changed_here = false;     // perhaps after the change that is replayed
 
     bool exists() const { return truth && truth->inode; }
+    bool may_hide() const { return !is_live && !keeps_directory; }
     Sight finding(ReplayName::Finds finds) const;
   };
 
@@ -48,18 +50,18 @@ class ChangeReplay {
   Task<Result<Outcome>> call(Kind kind, Sight at, Sight to);
   Task<Result<Outcome>> call(Kind kind, Sight at) { return call(kind, std::move(at), Sight()); }
   Task<Result<Outcome>> raise_attributes(Sight at);
-  Task<Result<Outcome>> tell_inode(InodeId inode);
+  Task<Result<Outcome>> tell_inode(InodeId inode, std::string path = {});
   Task<Result<Outcome>> replay_once(const ForeignChange* change);
   Task<Result<Outcome>> leave(Sight from, bool is_directory, bool moves);
   Task<Result<Outcome>> arrive(Sight to, bool is_directory, bool moves);
   Task<Result<Outcome>> move(const ForeignChange* change);
+  Task<Result<Outcome>> move_in_halves(Sight from, Sight to, bool is_directory);
   Task<Result<Outcome>> touch(const ForeignChange* change);
   Task<Result<Outcome>> touch_live(Sight at, Kind kind);
 
   fuse_ops::Mount& mount_;
   ReplayRules& rules_;
   Replayer& replayer_;
-  const ReplayQueue& queue_;
   TaskGroup& tasks_;
   std::optional<TimePoint> taken_over_;
   InodeId modified_;  // the last live file that has got IN_MODIFY, and when

@@ -16,6 +16,8 @@ constexpr Duration kFindListsPause = std::chrono::seconds(1);  // also after eac
 constexpr Duration kReadAgainPause = std::chrono::milliseconds(200);
 constexpr Duration kPagePause =
     std::chrono::milliseconds(20);  // so that a busy writer does not cause a page per change
+constexpr size_t kPagesMax = 4096;  // without further ones, the next process only repeats more events
+constexpr size_t kAlwaysFollowedMax = 16;  // a node of Kubernetes sees the lists of all volumes
 constexpr uint32_t kListWaitMs = 5000;
 // A list that appears with fewer records has just begun. A longer one was moved here, and its history is not news.
 constexpr uint64_t kNewListRecordsMax = 1000;
@@ -73,6 +75,8 @@ void ListReaders::complain(const std::string& reason) {
 Task<Result<std::vector<ChangeListInfo>>> ListReaders::lists_in_mount() {
   const InodeId root = mount_.inodes.root().id();
   Result<ChangeListsReply> page = co_await ask(root, ChangeListsRequest{});
+  if (!page && !page.failed_with(ErrorCode::kPermission) && !page.failed_with(ErrorCode::kAccess))
+    co_return page.error();
   if (page) {
     const auto above = std::ranges::find_if(page->lists, &ChangeListInfo::on);
     if (above != page->lists.end())
@@ -110,13 +114,16 @@ void ListReaders::take_lists(const std::vector<ChangeListInfo>& found) {
     List& list = at->second;
     list.path = info.path;
     list.is_wanted = info.on && !is_below_any(info.path, tops);
-    if (is_new)
-      list.position = has_looked_ && info.end.record < kNewListRecordsMax ? ChangePosition{info.end.list} : info.end;
-    list.is_followed = list.is_wanted && (list.is_followed || mount_.notifier.knows(info.directory));
+    const bool has_begun = has_looked_ && info.end.record < kNewListRecordsMax;
+    if (is_new) list.position = has_begun ? ChangePosition{info.end.list} : info.end;
+    if (is_new && has_looked_ && !has_begun) queue_.add_gap();
+    list.is_followed = list.is_wanted &&
+                       (list.is_followed || tops.size() <= kAlwaysFollowedMax || mount_.notifier.knows(info.directory));
     if (!list.is_followed && !list.has_reader) list.position = info.end;
     if (list.is_followed && !std::exchange(list.has_reader, true)) tasks_.spawn(read(info.directory));
   }
-  has_looked_ = true;
+  has_looked_ = !tops.contains(".");
+  changed_.notify_all();
 }
 
 Task<void> ListReaders::find_lists() {
@@ -170,7 +177,7 @@ void ListReaders::take_page(InodeId top, const ReadChangesReply& page) {
                 .from = place_of(change.from_directory, list.path, change.from, true)});
   }
   list.position = page.next;
-  pages_.push_back({.end_serial = queue_.next_serial(), .top = top, .next = page.next});
+  if (pages_.size() < kPagesMax) pages_.push_back({.end_serial = queue_.next_serial(), .top = top, .next = page.next});
   keep_positions();
   changed_.notify_all();
 }

@@ -1,5 +1,5 @@
 // ListReaders finds the lists of changes that record this mount's directories, and reads other sessions' changes into
-// a ReplayQueue. It follows a list once the kernel has had the list's directory.
+// a ReplayQueue. Of many lists, it follows only those whose directory the kernel has had.
 //
 // Event-loop thread only. Its arguments must outlive it.
 #pragma once
@@ -58,7 +58,7 @@ class ListReaders {
   const std::string root_path_;
   std::map<InodeId, List> lists_;  // by the directory that is read
   std::deque<Page> pages_;         // whose changes may still wait
-  bool has_looked_ = false;
+  bool has_looked_ = false;        // the previous round has found all lists below the root
   std::string complaint_;
 };
 

@@ -65,19 +65,26 @@ Attributes last_attributes(const KernelInode& inode, const Error& error) {
 bool ReplayGate::takes_request() {
   const ReplayRequest request = parse_replay_request({channel_.message(), channel_.message_bytes()});
   if (takes_ticket(request)) return true;
-  const bool is_replayed = request.process != 0 && replayer_.is_replayer(request.process);
-  const ReplayVerdict verdict = is_replayed ? rules_.judge(request) : rules_.judge_other(request, mount_.clock.now());
+  const ReplayVerdict verdict =
+      is_replayed(request) ? rules_.judge(request) : rules_.judge_other(request, mount_.clock.now());
   if (verdict.kind == ReplayVerdict::Kind::kPass) return false;
   note_request(request, verdict);
   answer(request, verdict);
   return true;
 }
 
+// A process cannot end while it waits for an answer, unless the connection is aborted.
+bool ReplayGate::is_replayed(const ReplayRequest& request) {
+  return replayer_.was_replayer(request.process) &&
+         (replayer_.is_replayer(request.process) || !channel_.awaits(request.number));
+}
+
 // Process 0 stands for all processes in other PID namespaces.
 bool ReplayGate::takes_ticket(const ReplayRequest& request) {
   if (request.opcode != FUSE_GETXATTR || !request.name.starts_with(kReplayTicketXattr)) return false;
   const std::string_view ticket = request.name.substr(kReplayTicketXattr.size());
-  if (request.process != 0 && replayer_.accept_ticket(ticket, request.process)) {
+  if (request.process != 0 && request.inode == mount_.inodes.root().id() &&
+      replayer_.accept_ticket(ticket, request.process)) {
     mount_.races.other_request(static_cast<int>(request.process));
     channel_.answer_without_effect(request.number, 0, bytes_of_answer(request.process));
   } else {
@@ -138,7 +145,7 @@ Task<void> ReplayGate::answer_entry(uint64_t request, InodeId id) {
 }
 
 // The kernel takes the size in this answer even if it has heard a newer one. So nothing may happen between reading the
-// size and answering, and no other news of the size may be under way.
+// size and answering, no other news of the size may be under way, and later news must wait as after a LINK.
 Task<void> ReplayGate::answer_attributes(uint64_t request, InodeId id) {
   const InodeRef inode = mount_.inodes.get(id);
   const Result<AttributesView> view = co_await mount_.file_system.get_attributes(id);
@@ -149,6 +156,7 @@ Task<void> ReplayGate::answer_attributes(uint64_t request, InodeId id) {
     co_return;
   }
   inode->attributes_change();
+  inode->linked(kGhostHome);
   inode->told(view->attributes, Duration::zero());
   const fuse_attr_out out{.attr = to_fuse_attr(view->attributes)};
   if (channel_.answer_without_effect(request, 0, bytes_of_answer(out))) inode->owner_applied();

@@ -21,6 +21,7 @@ class ReplayGate {
   bool takes_request();
 
  private:
+  bool is_replayed(const ReplayRequest& request);
   bool takes_ticket(const ReplayRequest& request);
   void note_request(const ReplayRequest& request, const ReplayVerdict& verdict);
   void answer(const ReplayRequest& request, const ReplayVerdict& verdict);

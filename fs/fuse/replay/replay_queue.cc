@@ -22,17 +22,19 @@ bool ReplayQueue::is_watched(const ForeignChange& change) const {
   return concerns(change, [this](InodeId inode) { return is_watched(inode); });
 }
 
-// As in the kernel's own queue, an event that repeats the previous one is merged with it.
+// It replaces an equal one that still waits, so that one busy file cannot delay all others.
 void ReplayQueue::make_ready(ForeignChange change) {
-  const bool repeats = !ready_.empty() && change.kind >= ChangeKind::kWritten && ready_.back().kind == change.kind &&
-                       ready_.back().inode == change.inode && is_same_name(ready_.back().place, change.place);
-  if (!repeats) ready_.push_back(std::move(change));
+  const auto is_equal = [&change](const ForeignChange& earlier) {
+    return earlier.inode == change.inode && earlier.kind == change.kind && is_same_name(earlier.place, change.place);
+  };
+  const auto equal = change.kind >= ChangeKind::kWritten ? std::ranges::find_if(ready_, is_equal) : ready_.end();
+  if (equal != ready_.end()) ready_.erase(equal);
+  ready_.push_back(std::move(change));
 }
 
 void ReplayQueue::add(ForeignChange change) {
   change.serial = next_serial_++;
   if (!is_watched(change)) {
-    if (aside_.size() == kAsideMax) aside_.pop_front();
     aside_.push_back(std::move(change));
     return;
   }
@@ -78,8 +80,13 @@ void ReplayQueue::drop_aside(uint64_t end) {
 // A change that turns out to be watched may create a directory, so the ones after it must wait for the next scan.
 void ReplayQueue::scanned(uint64_t end, const std::vector<InodeId>& watched) {
   watched_ = {watched.begin(), watched.end()};
-  for (ForeignChange& change : std::exchange(aside_, {}))
-    (is_watched(change) ? ready_ : aside_).push_back(std::move(change));
+  for (ForeignChange& change : std::exchange(aside_, {})) {
+    if (is_watched(change)) {
+      make_ready(std::move(change));
+    } else {
+      aside_.push_back(std::move(change));
+    }
+  }
   std::ranges::sort(ready_, {}, &ForeignChange::serial);
   drop_aside(std::min(end, decidable_end()));
   if (!std::exchange(has_gap_, false)) return;

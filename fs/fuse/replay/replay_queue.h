@@ -35,13 +35,14 @@ struct ForeignChange {
 
 class ReplayQueue {
  public:
-  static constexpr size_t kReadyMax = 4096;    // further changes stay in the masters' lists
-  static constexpr size_t kAsideMax = 16'384;  // beyond this, the oldest ones are dropped
+  // Further changes stay in the masters' lists.
+  static constexpr size_t kReadyMax = 4096;
+  static constexpr size_t kAsideMax = 16'384;
 
   void add(ForeignChange change);
   // Changes are missing, so the next scan adds one for each watched inode.
   void add_gap() { has_gap_ = true; }
-  bool is_full() const { return ready_.size() >= kReadyMax; }
+  bool is_full() const { return ready_.size() >= kReadyMax || aside_.size() >= kAsideMax; }
   bool is_busy() const { return current_.has_value(); }
   size_t size() const { return ready_.size() + aside_.size() + (current_ ? 1 : 0); }
 
@@ -53,7 +54,6 @@ class ReplayQueue {
   // All changes with lower serials are replayed or dropped.
   uint64_t oldest_serial() const;
 
-  bool is_watched(InodeId inode) const { return watched_.contains(inode); }
   // The next scan decides on the changes below this serial. Later ones may concern a directory whose creation has not
   // been replayed yet.
   uint64_t decidable_end() const;
@@ -64,6 +64,7 @@ class ReplayQueue {
 
  private:
   static bool concerns(const ForeignChange& change, const std::function<bool(InodeId)>& matches);
+  bool is_watched(InodeId inode) const { return watched_.contains(inode); }
   bool is_watched(const ForeignChange& change) const;
   void make_ready(ForeignChange change);
 

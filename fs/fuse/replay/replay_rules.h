@@ -95,7 +95,7 @@ class ReplayRules {
     TimePoint at{};
   };
   // By hash. Names that share a slot may count as changed although they are not.
-  using OwnChanges = std::array<OwnChange, 4096>;
+  using OwnChanges = std::array<OwnChange, 32'768>;
   static size_t slot_of(InodeId directory, std::string_view name);
 
   ReplayVerdict judge_lookup(const ReplayRequest& request);

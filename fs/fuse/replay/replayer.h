@@ -56,9 +56,11 @@ class Replayer {
   // Makes both fail, also if they are under way.
   virtual void stop() = 0;
 
-  // True if this is the present replayer's ticket. The process then counts as a replayer for the rest of its life.
+  // True if this is the present replayer's ticket. Before it makes a call, is_replayer() is true for the process.
   virtual bool accept_ticket(std::string_view ticket, uint32_t process) = 0;
-  // Also true for the replayers of the mount's previous processes.
+  // Whether the process has been a replayer, also of the mount's previous processes. False once is_replayer() was.
+  virtual bool was_replayer(uint32_t process) const = 0;
+  // False after its end, because a program may get its id.
   virtual bool is_replayer(uint32_t process) = 0;
 };
 

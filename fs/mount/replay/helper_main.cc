@@ -17,7 +17,7 @@
 namespace cairn {
 namespace {
 
-constexpr size_t kCallFields = 7;
+constexpr size_t kCallFields = 8;
 
 void send_to_mount(char letter, std::string_view rest) {
   const std::string message = letter + std::string(rest);
@@ -43,8 +43,10 @@ Result<void> carry_out(std::string_view order, ReplayedCalls& calls) {
     return {};
   }
   if (order.front() != helper_protocol::kCall || fields.size() != kCallFields + 1) return ErrorCode::kBadMessage;
-  const auto kind = static_cast<ReplayCall::Kind>(leading_number<uint8_t>(fields[2]));
-  return calls.make(fields[0], fields[1], {.kind = kind, .at = {fields[3], fields[4]}, .to = {fields[5], fields[6]}});
+  const ReplayedCalls::Mount mount{
+      .ticket = fields[0], .path = fields[1], .minor = leading_number<uint32_t>(fields[2])};
+  const auto kind = static_cast<ReplayCall::Kind>(leading_number<uint8_t>(fields[3]));
+  return calls.make(mount, {.kind = kind, .at = {fields[4], fields[5]}, .to = {fields[6], fields[7]}});
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cerrno>
+#include <fcntl.h>
 #include <spawn.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -20,10 +21,13 @@ Result<void> HelperProcess::start() {
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0) return errno_error("socketpair");
   OwnedFile own(ends[0]);
   const OwnedFile theirs(ends[1]);
+  // The lock's file may have the number of the standard input, if the mount was started without one.
+  const OwnedFile lock_file(::fcntl(lock_file_, F_DUPFD_CLOEXEC, helper_protocol::kLockDescriptor + 1));
+  if (!lock_file) return errno_error("starting a helper");
   posix_spawn_file_actions_t files;
   ::posix_spawn_file_actions_init(&files);
   ::posix_spawn_file_actions_adddup2(&files, theirs.fd(), STDIN_FILENO);
-  ::posix_spawn_file_actions_adddup2(&files, lock_file_, helper_protocol::kLockDescriptor);
+  ::posix_spawn_file_actions_adddup2(&files, lock_file.fd(), helper_protocol::kLockDescriptor);
   std::vector<std::string> arguments{helper_protocol::kHelperName};
   pid_t child = 0;
   const int failure =

@@ -15,7 +15,10 @@ inline constexpr const char* kHelperName = "cairn-inotify";
 inline constexpr int kLockDescriptor = 3;
 inline constexpr size_t kMessageBytesMax = 65'536;
 
-// Ticket, mountpoint, ReplayCall::Kind as a digit, and the directory and name of both paths.
+// Follows the ticket until the replayer has its lock.
+inline constexpr char kAsksForId = '?';
+
+// Ticket, mountpoint, its minor device number, ReplayCall::Kind as a digit, and the directory and name of both paths.
 inline constexpr char kCall = 'c';
 // The mount's minor device number. Each part has inode numbers (u64).
 inline constexpr char kScan = 's';

@@ -57,12 +57,14 @@ void RealReplayer::find_locks(off_t begin, off_t end) {
   }
 }
 
+// A replayer first needs its id to take the lock. If anything is wrong with that lock, it gets no further.
 bool RealReplayer::accept_ticket(std::string_view ticket, uint32_t process) {
-  if (ticket == ticket_) known_.insert(process);
-  return ticket == ticket_;
+  if (ticket == ticket_ + helper_protocol::kAsksForId) return true;
+  if (ticket != ticket_ || !locked_byte(lock_file_, process, off_t{process} + 1)) return false;
+  known_.insert(process);
+  return true;
 }
 
-// The kernel does not let a process end while it waits for an answer.
 bool RealReplayer::is_replayer(uint32_t process) {
   if (!known_.contains(process)) return false;
   if (locked_byte(lock_file_, process, off_t{process} + 1)) return true;
@@ -72,8 +74,9 @@ bool RealReplayer::is_replayer(uint32_t process) {
 
 Task<Result<void>> RealReplayer::call(ReplayCall call) {
   const std::string kind = std::to_string(std::to_underlying(call.kind));
-  std::string order = order_of(helper_protocol::kCall, {ticket_, mountpoint_, kind, call.at.directory, call.at.name,
-                                                        call.to.directory, call.to.name});
+  std::string order =
+      order_of(helper_protocol::kCall, {ticket_, mountpoint_, std::to_string(minor_), kind, call.at.directory,
+                                        call.at.name, call.to.directory, call.to.name});
   const Result<std::string> done = co_await replayer_.ask(std::move(order));
   if (!done) co_return done.error();
   co_return Result<void>();

@@ -23,6 +23,7 @@ class RealReplayer final : public Replayer {
   Task<Result<std::vector<InodeId>>> find_watched() override;
   void stop() override;
   bool accept_ticket(std::string_view ticket, uint32_t process) override;
+  bool was_replayer(uint32_t process) const override { return known_.contains(process); }
   bool is_replayer(uint32_t process) override;
 
  private:

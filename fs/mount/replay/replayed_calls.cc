@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <fcntl.h>
+#include <linux/mount.h>
 #include <linux/openat2.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -25,6 +26,10 @@ OwnedFile open_within(const OwnedFile& directory, const std::string& path, uint6
   return OwnedFile(static_cast<int>(::syscall(SYS_openat2, directory.fd(), path.c_str(), &how, sizeof how)));
 }
 
+Error leads_elsewhere(const std::string& mountpoint) {
+  return {ErrorCode::kNotFound, mountpoint + " no longer leads to this mount"};
+}
+
 // Returns the id under which the mount knows this process.
 Result<uint32_t> show_ticket(const OwnedFile& root, const std::string& ticket, const std::string& mountpoint) {
   uint32_t id = 0;
@@ -33,7 +38,7 @@ Result<uint32_t> show_ticket(const OwnedFile& root, const std::string& ticket, c
   if (bytes == sizeof id && id != 0) return id;
   if (bytes < 0 && errno == ESRCH)
     return Error(ErrorCode::kNotSupported, "the mount was made in another PID namespace: unmount and mount again");
-  return Error(ErrorCode::kNotFound, mountpoint + " no longer leads to this mount");
+  return leads_elsewhere(mountpoint);
 }
 
 void change_name(const OwnedFile& root, const OwnedFile& directory, const ReplayCall& call) {
@@ -66,15 +71,18 @@ void touch_inode(const OwnedFile& directory, const ReplayCall& call) {
 
 }  // namespace
 
-// Another mount may have taken the path, and also the device number. The ticket that counts comes after the lock: see
-// RealReplayer::find_locks().
-Result<OwnedFile> ReplayedCalls::open_root(const std::string& ticket, const std::string& mountpoint) {
-  OwnedFile root(::open(mountpoint.c_str(), O_PATH | O_DIRECTORY));
-  if (!root) return errno_error(mountpoint);
+// Another mount may have taken the path and the device number, so the ticket is needed. A filesystem on top of this one
+// may pass the ticket on, so the device number is needed, too. See also RealReplayer::find_locks().
+Result<OwnedFile> ReplayedCalls::open_root(const Mount& mount) {
+  OwnedFile root(::open(mount.path.c_str(), O_PATH | O_DIRECTORY));
+  struct statx found{};
+  if (!root || ::statx(root.fd(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &found) != 0)
+    return errno_error(mount.path);
+  if (found.stx_dev_major != 0 || found.stx_dev_minor != mount.minor) return leads_elsewhere(mount.path);
   if (own_id_ == 0) {
     if (!open_within(root, ".", O_PATH) && (errno == ENOSYS || errno == EPERM))
       return Error(ErrorCode::kNotSupported, "openat2 is missing or forbidden: inotify needs Linux 5.6");
-    const Result<uint32_t> id = show_ticket(root, ticket, mountpoint);
+    const Result<uint32_t> id = show_ticket(root, mount.ticket + helper_protocol::kAsksForId, mount.path);
     if (!id) return id.error();
     struct flock byte{};
     byte.l_type = F_WRLCK;
@@ -83,16 +91,23 @@ Result<OwnedFile> ReplayedCalls::open_root(const std::string& ticket, const std:
     if (::fcntl(helper_protocol::kLockDescriptor, F_SETLK, &byte) != 0) return errno_error("the replayer's lock");
     own_id_ = *id;
   }
-  const Result<uint32_t> id = show_ticket(root, ticket, mountpoint);
+  const Result<uint32_t> id = show_ticket(root, mount.ticket, mount.path);
   if (!id) return id.error();
   if (*id != own_id_) return Error(ErrorCode::kInvalid, "the replayer's id has changed");
   return root;
 }
 
-Result<void> ReplayedCalls::make(const std::string& ticket, const std::string& mountpoint, const ReplayCall& call) {
-  const Result<OwnedFile> root = open_root(ticket, mountpoint);
+Result<void> ReplayedCalls::make(const Mount& mount, const ReplayCall& call) {
+  Result<OwnedFile> root = open_root(mount);
   if (!root) return root.error();
-  const OwnedFile directory = open_within(*root, call.at.directory, O_PATH | O_DIRECTORY);
+  OwnedFile directory = open_within(*root, call.at.directory, O_PATH | O_DIRECTORY);
+  const bool is_covered = directory ? call.kind == ReplayCall::Kind::kMove &&
+                                          !open_within(*root, call.to.directory, O_PATH) && errno == EXDEV
+                                    : errno == EXDEV;
+  if (is_covered) {  // a copy of the mount lacks the mounts below it, but is slow, and needs root
+    root = OwnedFile(static_cast<int>(::syscall(SYS_open_tree, root->fd(), "", AT_EMPTY_PATH | OPEN_TREE_CLONE)));
+    directory = open_within(*root, call.at.directory, O_PATH | O_DIRECTORY);
+  }
   if (!directory || call.at.name.contains('/') || call.to.name.contains('/')) return {};
   if (call.kind <= ReplayCall::Kind::kMove) {
     change_name(*root, directory, call);

@@ -12,11 +12,17 @@ namespace cairn {
 
 class ReplayedCalls {
  public:
+  struct Mount {
+    std::string ticket;
+    std::string path;
+    uint32_t minor = 0;
+  };
+
   // Fails if no call can work. The failure of a single call does not count.
-  Result<void> make(const std::string& ticket, const std::string& mountpoint, const ReplayCall& call);
+  Result<void> make(const Mount& mount, const ReplayCall& call);
 
  private:
-  Result<OwnedFile> open_root(const std::string& ticket, const std::string& mountpoint);
+  Result<OwnedFile> open_root(const Mount& mount);
 
   uint32_t own_id_ = 0;  // 0: it has no lock yet
 };

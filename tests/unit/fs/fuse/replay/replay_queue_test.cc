@@ -60,12 +60,14 @@ TEST_F(ReplayQueueTest, NoEarlierChangeOfANameFollowsItsMove) {
 TEST_F(ReplayQueueTest, AGapReachesEachWatchAndMemoryIsBounded) {
   queue.add_gap();
   queue.scanned(0, {kInbox});
-  add(kInbox, "w", ChangeKind::kWritten);
-  add(kInbox, "w", ChangeKind::kWritten);
-  EXPECT_EQ(replayed(), ".w");
-  for (size_t i = 0; i < 2 * ReplayQueue::kAsideMax; ++i)
+  for (int i = 0; i < 3; ++i) {
+    add(kInbox, "w", ChangeKind::kWritten);
+    add(kInbox, "w", ChangeKind::kClosed);
+  }
+  EXPECT_EQ(replayed(), ".ww");
+  for (size_t i = 0; i < ReplayQueue::kAsideMax; ++i)
     add(kStaging, "f");
-  EXPECT_EQ(queue.size(), ReplayQueue::kAsideMax);
+  EXPECT_TRUE(queue.is_full());
 }
 
 }  // namespace

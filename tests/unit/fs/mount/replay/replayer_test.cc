@@ -4,6 +4,8 @@
 #include <filesystem>
 #include <gtest/gtest.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -46,7 +48,10 @@ TEST(ReplayedCallsTest, NeverReachAnotherFilesystem) {
   ASSERT_NE(::mkdtemp(top.data()), nullptr);
   std::filesystem::create_directory(top + "/d");
   ReplayedCalls calls;
-  EXPECT_FALSE(calls.make("ticket", top, {.kind = ReplayCall::Kind::kRemoveDirectory, .at = {".", "d"}}));
+  struct stat found{};
+  ASSERT_EQ(::stat(top.c_str(), &found), 0);
+  EXPECT_FALSE(
+      calls.make({"ticket", top, minor(found.st_dev)}, {.kind = ReplayCall::Kind::kRemoveDirectory, .at = {".", "d"}}));
   EXPECT_EQ(std::filesystem::remove_all(top), 2U);
 }
 
