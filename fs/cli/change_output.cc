@@ -67,7 +67,7 @@ void ChangePrinter::print_text(const ListedChange& change, const ChangeAuthor& a
 void ChangePrinter::print_object(const ListedChange& change, const ChangeAuthor& author, uint64_t list) {
   boost::json::object line;
   line.reserve(16);
-  line["position"] = position_text({list, change.record, change.item});
+  line["position"] = position_text({{list, change.record, change.item}, directory_});
   line["time"] = utc_text(change.time);
   line["kind"] = kind_word(change.kind);
   if (change.kind == ChangeKind::kGap) {

@@ -11,7 +11,8 @@ namespace cairn {
 
 class ChangePrinter {
  public:
-  explicit ChangePrinter(bool json) : json_(json) {}
+  // `directory`: the watched one.
+  ChangePrinter(bool json, InodeId directory) : json_(json), directory_(directory) {}
 
   // Does not flush standard output.
   void print(const ReadChangesReply& page);
@@ -22,6 +23,7 @@ class ChangePrinter {
   const std::string& name_of(uint32_t uid);
 
   const bool json_;
+  const InodeId directory_;
   std::map<uint32_t, std::string> users_;
 };
 

@@ -30,20 +30,23 @@ constexpr std::string_view kSnapshotPrefix = "snapshot:";
 
 struct WatchArguments {
   std::string directory;
-  ReadChangesRequest start;
+  ChangeWatch::Start start;
   std::string position_file;
   bool once = false;
   bool json = false;
 };
 
-Result<ReadChangesRequest> parse_since(const std::string& text) {
+ChangeWatch::Start start_at(const WatchPosition& position) {
+  return {.request = {.after = position.place}, .directory = position.directory};
+}
+
+Result<ChangeWatch::Start> parse_since(const std::string& text) {
   if (text.starts_with(kSnapshotPrefix) && text != kSnapshotPrefix)
-    return ReadChangesRequest{.snapshot = text.substr(kSnapshotPrefix.size())};
-  if (const std::optional<ChangePosition> position = parse_position(text))
-    return ReadChangesRequest{.after = *position};
+    return ChangeWatch::Start{.request = {.snapshot = text.substr(kSnapshotPrefix.size())}};
+  if (const std::optional<WatchPosition> position = parse_position(text)) return start_at(*position);
   const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
   const Result<int64_t> since = parse_typed_time_ns(text, now.count());
-  if (since) return ReadChangesRequest{.since = *since};
+  if (since) return ChangeWatch::Start{.request = {.since = *since}};
   return refuse_text(text,
                      "is not a start: use an age such as 2d, a time such as '2026-12-25 18:00', "
                      "snapshot:NAME, or a position from --json");
@@ -66,12 +69,12 @@ Result<PositionFile> open_position_file(const WatchArguments& arguments) {
 }
 
 // The position must not be on disk before the lines that precede it.
-Result<void> finish_page(const ReadChangesReply& page, std::optional<PositionFile>& file) {
+Result<void> finish_page(const ReadChangesReply& page, InodeId directory, std::optional<PositionFile>& file) {
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) return errno_error("standard output");
   if (!file) return {};
-  if (page.changes.empty()) return file->store_lazily(page.next);
+  if (page.changes.empty()) return file->store_lazily({page.next, directory});
   if (::fdatasync(STDOUT_FILENO) != 0 && errno != EINVAL && errno != EROFS) return errno_error("standard output");
-  return file->store(page.next);
+  return file->store({page.next, directory});
 }
 
 // As in `cairn watch | head -1`, which would otherwise end only with a later change.
@@ -81,7 +84,7 @@ bool is_output_closed() {
 }
 
 Result<void> print_changes(ChangeWatch& watch, const WatchArguments& arguments, std::optional<PositionFile>& file) {
-  ChangePrinter printer(arguments.json);
+  ChangePrinter printer(arguments.json, watch.directory());
   for (int failures = 0; !watch.has_ended() && !interrupted() && !is_output_closed();) {
     const Result<ReadChangesReply> page = watch.next();
     if (page.failed_with(ErrorCode::kInterrupted)) continue;
@@ -93,14 +96,14 @@ Result<void> print_changes(ChangeWatch& watch, const WatchArguments& arguments, 
     if (!page) return page.error();
     failures = 0;
     printer.print(*page);
-    if (Result<void> finished = finish_page(*page, file); !finished) return finished;
+    if (Result<void> finished = finish_page(*page, watch.directory(), file); !finished) return finished;
     if (watch.is_current() && !watch.has_ended()) wait_for_input(-1, kWatchPause);
   }
   return file ? file->finish() : Result<void>();
 }
 
 int run_watch(WatchArguments arguments) {
-  const bool has_start = arguments.start != ReadChangesRequest() || !arguments.position_file.empty();
+  const bool has_start = arguments.start != ChangeWatch::Start() || !arguments.position_file.empty();
   if (arguments.once && !has_start) return complain("watch: --once needs --since or --position-file", kExitUsage);
   Result<MountedDirectory> directory = MountedDirectory::open(arguments.directory, nullptr);
   if (!directory) return complain_about("watch", arguments.directory, directory.error());
@@ -111,7 +114,7 @@ int run_watch(WatchArguments arguments) {
     Result<PositionFile> opened = open_position_file(arguments);
     if (!opened) return complain("watch", opened.error());
     file.emplace(std::move(*opened));
-    if (file->position().list != 0) arguments.start = {.after = file->position()};
+    if (file->position().place.list != 0) arguments.start = start_at(file->position());
     catch_interrupts();  // the next run must not print a line again
   }
   ChangeWatch watch(std::move(*directory), arguments.start, arguments.once);

@@ -195,6 +195,7 @@ void Inodes::keep(Inode& inode) {
   if (inode.synced) kept.flags |= KeptInode::kSynced;
   if (inode.close_report != CloseReport::kNone) kept.flags |= KeptInode::kClosed;
   if (kept.flags == 0) return inode.record.erase();
+  if (inode.incomplete) kept.flags |= KeptInode::kIncomplete;
   memory_->put(inode.record, kept);
 }
 

@@ -34,7 +34,8 @@ void Takeover::restore_inodes() {
     inode.record = std::move(record);
     inode.attributes.type = static_cast<FileType>(kept.type);
     inode.changes_lost = (kept.flags & KeptInode::kChangesLost) != 0;
-    inode.data_lost = inode.incomplete = (kept.flags & KeptInode::kDataLost) != 0;
+    inode.data_lost = (kept.flags & KeptInode::kDataLost) != 0;
+    inode.incomplete = (kept.flags & KeptInode::kIncomplete) != 0;
     inode.fails_sync = (kept.flags & KeptInode::kFailsSync) != 0;
     inode.synced = (kept.flags & KeptInode::kSynced) != 0;
     if ((kept.flags & KeptInode::kClosed) != 0) inode.close_report = CloseReport::kInherited;

@@ -69,7 +69,7 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   TimePoint started() const { return started_; }
   int caller() const { return what_.caller; }
   uint32_t uid() const { return what_.uid; }
-  uint32_t opcode() const { return what_.call.opcode; }
+  const MountActivity::Call& call() const { return what_.call; }
   // The caller got ESTALE a moment ago, and repeats its call (stale_callers.h).
   bool tries_again() const;
   // The same for a call that had begun at started(), and that may end at the name with this stand_in_tag(). Thread 0

@@ -95,6 +95,7 @@ ChangeView::Seen ChangeView::judge(const ChangeRecord::Directory& directory, con
   const Now present = now(directory.inode);
   seen.allowed =
       rights_.may_list(directory) && (!present.exists || (present.may_list && may_reach_now(directory.inode)));
+  seen.is_removed = parent.is_removed || !present.exists;
   seen.own_only = parent.own_only || (!present.exists && !rights_.owns(directory));
   return seen;
 }
@@ -143,11 +144,12 @@ std::optional<ListedChange> ChangeView::show(const ChangeRecord::Item& item) {
   return change;
 }
 
-// A move across the border of what the reader sees never shows its other half.
+// A move across the border of what the reader sees never shows its other half. In a removed directory, the reader may
+// have missed the entries of what has left it.
 std::optional<ListedChange> ChangeView::show_move(const ChangeRecord::Item& item, ListedChange change) const {
   std::optional<std::string> to = path_of(item.place, item);
   std::optional<std::string> from = path_of(item.from, item);
-  if (to && from) {
+  if (to && from && (!seen_[item.from.directory].is_removed || seen_[item.place.directory].is_removed)) {
     change.path = std::move(*to);
     change.from = std::move(*from);
     change.from_directory = directory_of(item.from);

@@ -43,6 +43,7 @@ class ChangeView {
     bool inside = false;    // it is the watched directory, or below it
     bool allowed = true;    // outside: the user could pass it; inside: the user sees its entries
     bool own_only = false;  // only the user's own changes, because it or one above was removed
+    bool is_removed = false;  // it, or one above it; only for ordinary users
     std::string path;       // inside: with a final '/', or empty for the watched directory
   };
   struct Now {

@@ -60,7 +60,7 @@ void token(std::string_view text) {
   std::set<uint64_t> watches;
   add_watches(text, 1, watches);
   (void)parse_replay_request(std::as_bytes(std::span(text)));
-  if (const std::optional<ChangePosition> position = parse_position(text))
+  if (const std::optional<WatchPosition> position = parse_position(text))
     CHECK(parse_position(position_text(*position)) == position);
   Result<JoinToken> once = decode_token(text);
   if (!once) return;

@@ -1,5 +1,5 @@
-// KernelRun with --inotify: each kernel watches the folders, and the last event of each name must agree with the tree.
-// The other checks of the run show that no replay reaches the tree, and that no application meets a ghost.
+// KernelRun with --inotify: each kernel watches the directories, and the last event of each name must agree with the
+// tree. The other checks of the run show that no replay reaches the tree, and that no application meets a ghost.
 #include <fmt/format.h>
 
 #include "tests/sim/kernel_run.h"

@@ -237,6 +237,7 @@ bool KernelRun::prepare() {
   if (cold_) cold_->change_goals(random_->next_u64());
   const auto begin_list = [](FileSystem& fs) { return begin_change_list(fs, kRootInode); };
   if (options_.changes && !cluster_.run<Result<void>>(0, begin_list).value_or(Error(ErrorCode::kTimeout))) return false;
+  has_list_ = options_.changes;
   auto left = std::make_shared<int>(kKernelFolders);
   cluster_.kernel_node(0).spawn(make_folders(kernel(0), left));
   auto error = std::make_shared<std::optional<int>>();
@@ -360,7 +361,7 @@ void KernelRun::later(Duration after, std::function<void()> what) {
 // Processes that die again and again would starve slow calls, and lose the session if they never renew it.
 std::optional<Duration> KernelRun::fate(size_t mount) {
   Mounted& mounted = mounted_[mount];
-  if (!work_left() || !random_->chance(1, dies_one_in_)) return std::nullopt;
+  if (!work_left() || (options_.changes && !has_list_) || !random_->chance(1, dies_one_in_)) return std::nullopt;
   if (!mounted.process && now() > mounted.served_at + 1s) return std::nullopt;
   auto starves = [this](const auto& call) { return !call.second->signal && now() > call.second->begin + 3s; };
   if (std::ranges::any_of(calls_, starves)) return std::nullopt;

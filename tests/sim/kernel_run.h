@@ -179,6 +179,7 @@ class KernelRun {
   SimKernelSettings settings_;
   std::deque<SimWatchdog> watchdogs_;  // by mount, with --restarts
   uint64_t dies_one_in_ = 0;
+  bool has_list_ = false;  // a process that dies would take the request for the list along
   SimCluster cluster_;
   std::optional<ColdUser> cold_;
   std::vector<Slot> slots_;

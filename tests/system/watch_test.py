@@ -95,7 +95,8 @@ def a_reader_learns_that_its_directory_is_another_one(cluster):
     os.symlink(make_directory(f"{mount}/hot/in"), link)
     follower = Follower(cluster, link)
     run(["sh", "-c", "rmdir hot/in; mkdir hot/in"], cwd=mount)
-    assert [(one["path"], one["tree"]) for one in follower.changes()] == [(".", True)]
+    refused("belongs to another directory", *follower.words, status=GAP)
+    assert follower.changes() == []
     run(["sh", "-c", f"mv hot/in cold; mkdir hot/later cold/in/new; ln -sfn {mount}/cold/in {link}"], cwd=mount)
     assert '"path":"new"' in refused("changes are missing", *follower.words, status=GAP)
 

@@ -3,7 +3,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <utility>
 
 #include "fs/admin/changes/file_names.h"
 
@@ -11,11 +10,15 @@ namespace cairn {
 
 class ChangeWatch {
  public:
-  // `start` has `after`, `since`, `snapshot`, or none of them. With `once`, the watch ends at the list's present end.
-  // It also ends there after a gap.
-  ChangeWatch(MountedDirectory directory, ReadChangesRequest start, bool once)
-      : directory_(std::move(directory)), request_(std::move(start)), once_(once) {}
+  struct Start {
+    ReadChangesRequest request;  // has `after`, `since`, `snapshot`, or none of them
+    InodeId directory;           // with `after`: whose changes were read up to there
+    bool operator==(const Start&) const = default;
+  };
+  // With `once`, the watch ends at the list's present end. It also ends there after a gap.
+  ChangeWatch(MountedDirectory directory, Start start, bool once);
 
+  InodeId directory() const { return inode_; }
   // Waits some seconds at most, so the page may be empty. After kAgain and kInterrupted, call it again.
   Result<ReadChangesReply> next();
   bool has_ended() const { return end_ && request_.after.record >= *end_; }
@@ -25,7 +28,9 @@ class ChangeWatch {
 
  private:
   const MountedDirectory directory_;
+  const InodeId inode_;
   ReadChangesRequest request_;
+  bool is_other_directory_;  // than that of the start, and no page has said so yet
   const bool once_;
   std::optional<uint64_t> end_;
   bool had_gap_ = false;

@@ -1,5 +1,6 @@
 #include "fs/admin/changes/position_file.h"
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <charconv>
@@ -18,24 +19,30 @@ namespace {
 constexpr Duration kLazyStorePause = std::chrono::minutes(5);
 constexpr size_t kListIdDigits = 16;
 // Each position is padded to this, so that one write replaces the previous one.
-constexpr size_t kPositionLineBytes = 64;
+constexpr size_t kPositionLineBytes = 80;
 
 }  // namespace
 
-std::string position_text(const ChangePosition& position) {
-  return fmt::format("{:016x}-{}-{}", position.list, position.record, position.item);
+std::string position_text(const WatchPosition& position) {
+  const ChangePosition& place = position.place;
+  return fmt::format("{:016x}-{}-{}-{}", place.list, place.record, place.item, position.directory.value);
 }
 
-std::optional<ChangePosition> parse_position(std::string_view text) {
-  const size_t last_dash = text.rfind('-');
-  if (text.find('-') != kListIdDigits || last_dash == kListIdDigits) return std::nullopt;
+std::optional<WatchPosition> parse_position(std::string_view text) {
+  if (text.find('-') != kListIdDigits || std::ranges::count(text, '-') != 3) return std::nullopt;
+  const auto next_part = [&text] {
+    const std::string_view part = text.substr(0, text.find('-'));
+    text.remove_prefix(std::min(part.size() + 1, text.size()));
+    return part;
+  };
   uint64_t list = 0;
-  const std::string_view id = text.substr(0, kListIdDigits);
+  const std::string_view id = next_part();
   const bool is_hex = std::from_chars(id.begin(), id.end(), list, 16).ptr == id.end();
-  const auto record = parse_decimal<uint64_t>(text.substr(kListIdDigits + 1, last_dash - kListIdDigits - 1));
-  const auto item = parse_decimal<uint32_t>(text.substr(last_dash + 1));
-  if (!is_hex || list == 0 || !record || !item) return std::nullopt;
-  return ChangePosition{list, *record, *item};
+  const auto record = parse_decimal<uint64_t>(next_part());
+  const auto item = parse_decimal<uint32_t>(next_part());
+  const auto directory = parse_decimal<uint64_t>(next_part());
+  if (!is_hex || list == 0 || !record || !item || !directory) return std::nullopt;
+  return WatchPosition{{list, *record, *item}, InodeId(*directory)};
 }
 
 Result<PositionFile> PositionFile::open(const std::string& path) {
@@ -50,18 +57,18 @@ Result<PositionFile> PositionFile::open(const std::string& path) {
   if (length < 0) return errno_error(path);
   std::string_view text(bytes.data(), static_cast<size_t>(length));
   text = text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
-  const std::optional<ChangePosition> position = text.empty() ? ChangePosition() : parse_position(text);
+  const std::optional<WatchPosition> position = text.empty() ? WatchPosition() : parse_position(text);
   if (!position || static_cast<size_t>(length) > kPositionLineBytes)
     return Error(ErrorCode::kInvalid, path + " does not contain a position: name another file, or remove this one");
   return PositionFile(path, std::move(file), *position);
 }
 
-Result<void> PositionFile::store_lazily(const ChangePosition& position) {
+Result<void> PositionFile::store_lazily(const WatchPosition& position) {
   newest_ = position;
   return boot_time_now() < lazy_until_ ? Result<void>() : store(position);
 }
 
-Result<void> PositionFile::store(const ChangePosition& position) {
+Result<void> PositionFile::store(const WatchPosition& position) {
   newest_ = position;
   lazy_until_ = boot_time_now() + kLazyStorePause;
   if (position == position_) return {};

@@ -13,9 +13,16 @@
 
 namespace cairn {
 
-// Like "5d0c81f2a9e3b647-1204-3".
-std::string position_text(const ChangePosition& position);
-std::optional<ChangePosition> parse_position(std::string_view text);
+// A place in a list, and the directory whose changes were read up to there.
+struct WatchPosition {
+  ChangePosition place;
+  InodeId directory;
+  bool operator==(const WatchPosition&) const = default;
+};
+
+// Like "5d0c81f2a9e3b647-1204-3-77".
+std::string position_text(const WatchPosition& position);
+std::optional<WatchPosition> parse_position(std::string_view text);
 
 class PositionFile {
  public:
@@ -24,22 +31,22 @@ class PositionFile {
   static Result<PositionFile> open(const std::string& path);
 
   // Its list is 0 if the file is empty.
-  const ChangePosition& position() const { return position_; }
+  const WatchPosition& position() const { return position_; }
   // The position is on disk when this returns.
-  Result<void> store(const ChangePosition& position);
+  Result<void> store(const WatchPosition& position);
   // For a position after changes elsewhere. It may stay in memory for some minutes, or until finish(): the file itself
   // may be in the list's tree.
-  Result<void> store_lazily(const ChangePosition& position);
-  Result<void> finish() { return newest_.list == 0 ? Result<void>() : store(newest_); }
+  Result<void> store_lazily(const WatchPosition& position);
+  Result<void> finish() { return newest_.place.list == 0 ? Result<void>() : store(newest_); }
 
  private:
-  PositionFile(std::string path, OwnedFile file, ChangePosition position)
+  PositionFile(std::string path, OwnedFile file, WatchPosition position)
       : path_(std::move(path)), file_(std::move(file)), position_(position) {}
 
   std::string path_;
   OwnedFile file_;
-  ChangePosition position_;
-  ChangePosition newest_;
+  WatchPosition position_;
+  WatchPosition newest_;
   TimePoint lazy_until_{};
 };
 

@@ -45,7 +45,7 @@ Origin Origins::of(const MetaOp& op, RequestId request) const {
 }
 
 void Origins::opened(Inode& file, RequestId request, InodeId directory, const std::string& name) const {
-  if (!is_on()) return;
+  if (!is_on()) return file.written_by.reset();
   file.written_by = std::make_unique<Origin>(with_name(of_request(request), file.id()));
   if (!name.empty()) named(file.id(), directory, name);
 }

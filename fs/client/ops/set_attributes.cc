@@ -98,6 +98,7 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   if (!reply && writer && changes.size) writer->size_in_doubt();
   if (!reply) co_return reply.error();
   if (writer && changes.size) writer->truncated(reply->attributes);
+  if (changes.size == 0U && std::exchange(inode.incomplete, false)) client.inodes.keep(inode);
   if (inode.reader() && changes.size) inode.reader()->forget_layout();
   client.view.learn(reply->attributes, true);  // the kernel truncates its own pages
   if (changes.size) trim_after_truncation(client, before, reply->attributes);

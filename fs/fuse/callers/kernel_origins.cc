@@ -32,15 +32,19 @@ Origin KernelOrigins::caller_of(RequestId request) {
   if (reply == nullptr) return {};
   const auto thread = static_cast<uint32_t>(reply->caller());
   const TimePoint now = clock_.now();
-  const uint32_t opcode = reply->opcode();
+  const uint32_t opcode = reply->call().opcode;
   const bool creates = opcode == FUSE_CREATE || opcode == FUSE_MKDIR || opcode == FUSE_SYMLINK || opcode == FUSE_MKNOD;
-  const bool completes =
-      (opcode == FUSE_SETATTR || opcode == FUSE_SETXATTR) && thread == creator_ && now < created_ + kSameUserWithin;
+  const KernelInode* subject =
+      opcode == FUSE_SETATTR || opcode == FUSE_SETXATTR ? inodes_.find(reply->call().inode) : nullptr;
+  const bool completes = subject != nullptr && thread == creator_ && now < created_at_ + kSameUserWithin &&
+                         subject->parent() == created_.directory && subject->name() == created_.name;
   const uint32_t uid = reply->uid() == kUnknownUser ? kUnknownUser : own_users().outside(reply->uid());
   if (creates ? activity_.program_of(thread, now).uid != uid : !completes) activity_.doubt_program(thread);
   if (creates) {
     creator_ = thread;
-    created_ = now;
+    created_at_ = now;
+    created_.directory = reply->call().inode;
+    created_.name = reply->call().name != nullptr ? reply->call().name : "";
   }
   const Program& program = activity_.program_of(thread, now);
   return {.uid = uid == kUnknownUser ? program.uid : uid,

@@ -24,7 +24,8 @@ class KernelOrigins final : public OriginSource {
   KernelInodes& inodes_;
   MountActivity& activity_;
   uint32_t creator_ = 0;  // the thread that has last created something
-  TimePoint created_{};
+  KernelInode::Place created_;
+  TimePoint created_at_{};
 };
 
 }  // namespace cairn

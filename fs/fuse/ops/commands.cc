@@ -50,7 +50,8 @@ Result<std::string> describe_reader(Mount& mount, int thread, const std::string&
   const std::optional<CallerInfo::Identity> who = mount.callers.identity(thread);
   request->groups_unknown =
       !who || own_users().outside(who->uid) != user.uid || own_groups().outside(who->gid) != user.gid;
-  user.admin = user.admin || (!request->groups_unknown && mount.callers.has_capability(thread, CAP_DAC_OVERRIDE));
+  user.admin = user.admin || (!request->groups_unknown && (mount.callers.has_capability(thread, CAP_DAC_OVERRIDE) ||
+                                                           mount.callers.has_capability(thread, CAP_DAC_READ_SEARCH)));
   return encode(*request);
 }
 

@@ -103,6 +103,14 @@ TEST_F(ChangeViews, ShowOnlyOwnChangesInARemovedDirectory) {
   EXPECT_EQ(lines(owner).size(), 4U);
 }
 
+TEST_F(ChangeViews, AnnounceWhatHasLeftARemovedDirectory) {
+  const InodeId batch = create(d, "batch", FileType::kDirectory, 0777)->attributes.inode;
+  file(directory(batch, "photos"), "f");
+  mutate_from(RenameOp{batch, "photos", d, "photos"}, {.uid = kStranger.uid});
+  ASSERT_TRUE(rmdir(d, "batch"));
+  EXPECT_THAT(lines(stranger), ElementsAre("created batch", "created photos +", "removed batch"));
+}
+
 TEST_F(ChangeViews, FollowAcls) {
   // u::rwx, u:11:r-x, g::---, m::r-x, o::---
   std::string acl("\2\0\0\0", 4);
