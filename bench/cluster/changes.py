@@ -77,7 +77,8 @@ def writer_rates(cluster: Cluster, archive: str, arguments: argparse.Namespace) 
             if case == "idle_readers":
                 stack.enter_context(readers_of([f"{others[i // READERS_PER_MOUNT]}/t/idle/{i}" for i in range(arguments.readers)]))
             time.sleep(1)
-            return float(arguments.files / unpack_seconds(archive, f"{writer}/t/busy/{case}{number}"))
+            seconds = unpack_seconds(archive, f"{writer}/t/busy/{case}{number}")
+        return float(arguments.files / seconds)
 
     cases = ["off", "on", "one_reader", "idle_readers"]
     rates: dict[str, list[float]] = {case: [] for case in cases}
@@ -147,7 +148,8 @@ def history(cluster: Cluster, archive: str) -> None:
     for number in range(3):
         unpack_seconds(archive, f"{writer}/history/{number}")
     figures = {}
-    for form, options in (("text", []), ("json", ["--json"])):
+    for form in ("text", "json"):
+        options = ["--json"] if form == "json" else []
         begin = time.monotonic()
         changes = subprocess.check_output([CAIRN, "watch", f"{reader}/history", "--since", "snapshot:start", "--once", *options]).count(b"\n")
         figures[f"{form}_per_second"] = changes / (time.monotonic() - begin)

@@ -40,11 +40,11 @@ class ChangeView {
   // Of an entry in the record's table of directories.
   struct Seen {
     bool exported = false;
-    bool inside = false;    // it is the watched directory, or below it
-    bool allowed = true;    // outside: the user could pass it; inside: the user sees its entries
-    bool own_only = false;  // only the user's own changes, because it or one above was removed
+    bool inside = false;      // it is the watched directory, or below it
+    bool allowed = true;      // outside: the user could pass it; inside: the user sees its entries
+    bool own_only = false;    // only the user's own changes, because it or one above was removed
     bool is_removed = false;  // it, or one above it; only for ordinary users
-    std::string path;       // inside: with a final '/', or empty for the watched directory
+    std::string path;         // inside: with a final '/', or empty for the watched directory
   };
   struct Now {
     bool exists = false, may_list = false, may_pass = false;
@@ -52,7 +52,7 @@ class ChangeView {
   };
 
   Seen judge(const ChangeRecord::Directory& directory, const Seen& parent);
-  // Whether the change may have opened a directory to the reader, who has then missed its entries.
+  // Whether the change may have opened a directory whose entries the reader has missed.
   bool opens(const ChangeRecord::Item& item);
   const Now& now(InodeId directory);
   bool may_reach_now(InodeId directory);

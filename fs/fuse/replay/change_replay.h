@@ -35,7 +35,7 @@ class ChangeReplay {
     bool is_live = false;             // the kernel has the true inode under this name
     bool keeps_directory =
         false;  // the kernel has a directory here that lives on elsewhere, perhaps with mounts below it
-    bool is_changed_here = false;     // perhaps after the change that is replayed
+    bool is_changed_here = false;  // perhaps after the change that is replayed
 
     bool exists() const { return truth && truth->inode; }
     bool may_hide() const { return !is_live && !keeps_directory; }

@@ -25,8 +25,8 @@ constexpr bool is_ghost_directory(InodeId inode) {
   return is_ghost(inode) && inode.value % 2 == 1;
 }
 
-// A directory in the mount's root that only the replayer finds, and that nobody watches. It stands for the other end of
-// a move, and gives files a second name.
+// A directory in the mount's root that only the replayer finds, so no program watches it. It stands for the other end
+// of a move, and gives files another name.
 inline constexpr InodeId kGhostHome(kFirstGhost | 1);
 // No file's name is that long.
 inline std::string ghost_home_name() {

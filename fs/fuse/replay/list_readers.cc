@@ -15,8 +15,8 @@ namespace {
 constexpr Duration kFindListsPause = std::chrono::seconds(1);  // also after each further page of lists
 constexpr Duration kReadAgainPause = std::chrono::milliseconds(200);
 constexpr Duration kPagePause =
-    std::chrono::milliseconds(20);  // so that a busy writer does not cause a page per change
-constexpr size_t kPagesMax = 4096;  // without further ones, the next process only repeats more events
+    std::chrono::milliseconds(20);         // so that a busy writer does not cause a page per change
+constexpr size_t kPagesMax = 4096;         // without further ones, the next process only repeats more events
 constexpr size_t kAlwaysFollowedMax = 16;  // a node of Kubernetes sees the lists of all volumes
 constexpr uint32_t kListWaitMs = 5000;
 // A list that appears with fewer records has just begun. A longer one was moved here, and its history is not news.

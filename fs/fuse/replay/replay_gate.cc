@@ -36,7 +36,7 @@ fuse_attr to_fuse_attr(const Attributes& attributes) {
   return out;
 }
 
-// It belongs to the replayer's user, who may then also remove it from a sticky directory.
+// It belongs to the replayer's user, so that the replayer may also remove it from a sticky directory.
 fuse_attr ghost_attr(InodeId ghost) {
   fuse_attr out{};
   out.ino = ghost.value;
