@@ -261,7 +261,8 @@ class SimKernel final : public KernelDevice {
   // sim_kernel_replays.cc
   static void raise(Inode& directory, const std::string& name, bool exists);
   Task<void> run_replay(ReplayCall call, std::string ticket, uint32_t thread, std::shared_ptr<Promise<bool>> done);
-  Task<int> replay_once(ReplayCall call, uint32_t look);
+  Task<int> replay_once(const ReplayCall& call, uint32_t look);
+  Task<int> replay_at_name(ReplayCall call, uint32_t look);
   Task<int> replay_on_inode(ReplayCall::Kind kind, InodePtr inode, uint32_t look);
 
   // sim_kernel_submounts.cc

@@ -65,14 +65,16 @@ Task<void> SimKernel::run_replay(ReplayCall call, std::string ticket, uint32_t t
   if (deaths == deaths_) done->set(true);
 }
 
-Task<int> SimKernel::replay_once(ReplayCall call, uint32_t look) {
+Task<int> SimKernel::replay_once(const ReplayCall& call, uint32_t look) {
   using Kind = ReplayCall::Kind;
   const std::string path = absolute_path(call.at);
-  if (call.kind == Kind::kMove) co_return co_await rename_once(path, absolute_path(call.to), look);
-  if (call.kind <= Kind::kCreateDirectory)
-    co_return co_await mkdir_once(path, call.kind == Kind::kCreateFile ? S_IFREG : 0, look);
-  if (call.kind <= Kind::kRemoveDirectory)
-    co_return co_await remove_once(path, call.kind == Kind::kRemoveDirectory, look);
+  if (call.kind == Kind::kMove) return rename_once(path, absolute_path(call.to), look);
+  if (call.kind <= Kind::kCreateDirectory) return mkdir_once(path, call.kind == Kind::kCreateFile ? S_IFREG : 0, look);
+  if (call.kind <= Kind::kRemoveDirectory) return remove_once(path, call.kind == Kind::kRemoveDirectory, look);
+  return replay_at_name(call, look);
+}
+
+Task<int> SimKernel::replay_at_name(ReplayCall call, uint32_t look) {
   const Walk at = co_await walk_to_parent(absolute_path({call.at.directory, "-"}), look);
   if (at.error != 0) co_return at.error;
   Sys<InodePtr> inode{.value = at.directory};
@@ -90,8 +92,10 @@ Task<int> SimKernel::replay_once(ReplayCall call, uint32_t look) {
 }
 
 Task<int> SimKernel::replay_on_inode(ReplayCall::Kind kind, InodePtr inode, uint32_t look) {
-  if (kind == ReplayCall::Kind::kModify)
-    co_return co_await set_inode(inode, {.valid = FATTR_MTIME | FATTR_MTIME_NOW}, look);
+  if (kind == ReplayCall::Kind::kModify) {
+    const int error = co_await set_inode(inode, {.valid = FATTR_MTIME | FATTR_MTIME_NOW}, look);
+    co_return error;
+  }
   if (kind == ReplayCall::Kind::kAttributes) {
     const RwLock::Hold lock = co_await RwLock::exclusive(inode->lock);
     const std::string body = with_name(std::string(FUSE_COMPAT_SETXATTR_IN_SIZE, '\0'), "system.cairn.replayed");

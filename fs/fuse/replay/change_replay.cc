@@ -82,7 +82,7 @@ Task<Result<ChangeReplay::Sight>> ChangeReplay::look_at(const ForeignChange::Pla
   if (sight.is_live || had == nullptr || !had->is_directory()) co_return sight;
   const Result<AttributesView> elsewhere = co_await mount_.file_system.get_attributes(sight.name.outdated);
   if (!elsewhere && is_masters_trouble(elsewhere.code())) co_return elsewhere.error();
-  sight.keeps_directory = elsewhere && elsewhere->attributes.nlink > 0;
+  sight.keeps_inode = elsewhere && elsewhere->attributes.nlink > 0;
   co_return sight;
 }
 
@@ -102,10 +102,10 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::call(Kind kind, Sight at, Sigh
   co_return outcome;
 }
 
-// For a name that exists, or that keeps a directory.
+// For a name that exists, or that keeps its inode.
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::raise_attributes(Sight at) {
-  if (at.truth) at.name.inode = at.keeps_directory ? at.name.outdated : at.truth->inode;
-  return call(Kind::kAttributes, at.finding(at.keeps_directory ? Finds::kInode : Finds::kTruth));
+  if (at.truth) at.name.inode = at.keeps_inode ? at.name.outdated : at.truth->inode;
+  return call(Kind::kAttributes, at.finding(at.keeps_inode ? Finds::kInode : Finds::kTruth));
 }
 
 // Raises IN_ATTRIB for the watchers of the inode itself, and IN_DELETE_SELF if it is gone. A file gets a name in the
@@ -123,7 +123,9 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::tell_inode(InodeId inode, std:
   Sight at = in_ghost_home(inode).finding(Finds::kInode);
   if (is_directory && !(is_gone && is_nameless)) at = {.name = {.inode = inode}, .path = kernels.value_or(path)};
   if (at.path.empty()) co_return Outcome::kFailed;
-  co_return co_await call(is_gone && !is_directory ? Kind::kRemoveFile : Kind::kAttributes, std::move(at));
+  const Result<Outcome> outcome =
+      co_await call(is_gone && !is_directory ? Kind::kRemoveFile : Kind::kAttributes, std::move(at));
+  co_return outcome;
 }
 
 // ---------------------------------------------------------------- names
@@ -159,12 +161,6 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::arrive(Sight to, bool is_direc
 
 // Each half is a move from or to the ghosts' directory.
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::move_in_halves(Sight from, Sight to, bool is_directory) {
-  // A lookup of its new name moves the directory, and the old name can then be denied.
-  const bool moves_by_lookup = from.keeps_directory && to.exists() && to.truth->inode == from.name.outdated;
-  if (moves_by_lookup) {
-    const Result<Outcome> raised = co_await raise_attributes(std::move(to));
-    co_return raised ? Result<Outcome>(Outcome::kOvertaken) : raised;
-  }
   Result<Outcome> left = Outcome::kRaised;
   if (kernel_inode(from.name.directory) != nullptr) left = co_await leave(std::move(from), is_directory, true);
   if (!left || kernel_inode(to.name.directory) == nullptr) co_return left;
@@ -175,22 +171,27 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::move_in_halves(Sight from, Sig
 // If the kernel has the inode under its old name, it really moves it, with the mounts below it.
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::move(const ForeignChange* change) {
   const bool is_directory = change->type == FileType::kDirectory;
-  const Result<Sight> from = co_await look_at(&change->from, change->inode);
+  Result<Sight> from = co_await look_at(&change->from, change->inode);
   if (!from) co_return from.error();
   const Result<Sight> to = co_await look_at(&change->place, change->inode);
   if (!to) co_return to.error();
   const bool is_real = from->name.outdated == change->inode && !from->is_live;
   const bool has_both =
       kernel_inode(change->from.directory) != nullptr && kernel_inode(change->place.directory) != nullptr;
-  const bool may_leave = (is_real || from->may_hide()) && !(from->is_changed_here && from->exists());
-  const bool may_arrive = to->may_hide() && !(to->is_changed_here && !to->exists());
+  // A program here that has changed a directory's new name has also made the kernel move that directory.
+  const bool may_leave = is_real || (from->may_hide() && !(from->is_changed_here && from->exists()));
+  const bool may_arrive = to->may_hide() && (!to->is_changed_here || to->exists() || (is_real && is_directory));
   Result<Outcome> outcome = Outcome::kFailed;
   if (may_leave && may_arrive && (is_real || has_both)) {
+    // A late answer to a program's lookup of the old name must not give the new name a timeout.
+    std::optional<InodeRecall> no_timeouts;
+    if (is_real) no_timeouts.emplace(mount_.inodes.get(change->from.directory), InodeRecall::kNames);
     outcome = co_await call(Kind::kMove, from->finding(is_real ? Finds::kInode : ghost_kind(is_directory)),
                             to->finding(Finds::kNothing));
   }
   if (!outcome || (*outcome == Outcome::kRaised && is_real)) co_return outcome;
-  if (*outcome == Outcome::kFailed) outcome = co_await move_in_halves(*from, *to, is_directory);
+  if (*outcome == Outcome::kPinned && is_real) from->keeps_inode = true;
+  if (*outcome >= Outcome::kPinned) outcome = co_await move_in_halves(*from, *to, is_directory);
   if (!outcome || *outcome == Outcome::kOvertaken) co_return outcome;
   const Result<Outcome> told = co_await tell_inode(change->inode, whole_path(change->place));
   co_return told ? outcome : told;
@@ -237,8 +238,12 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch(const ForeignChange* cha
   } else if (kernel_inode(change->place.directory) != nullptr && !(at->is_changed_here && !at->exists())) {
     // An outdated name stays for the replay of its move or removal.
     const bool has_left = at->name.outdated == change->inode;
-    if (has_left) co_return co_await call(Kind::kAttributes, at->finding(Finds::kInode));
-    if (at->keeps_directory) co_return co_await raise_attributes(*at);
+    if (has_left || at->keeps_inode) {
+      Task<Result<Outcome>> raised =
+          has_left ? call(Kind::kAttributes, at->finding(Finds::kInode)) : raise_attributes(*at);
+      outcome = co_await std::move(raised);
+      co_return outcome;
+    }
     outcome = co_await call(kind, at->finding(ghost_kind(is_directory)));
   }
   if (!outcome || is_same || *outcome == Outcome::kOvertaken) co_return outcome;
@@ -248,15 +253,21 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch(const ForeignChange* cha
 
 // ---------------------------------------------------------------- one change
 
-Task<Result<ChangeReplay::Outcome>> ChangeReplay::replay_once(const ForeignChange* change) {
-  if (change->kind == ChangeKind::kMoved) co_return co_await move(change);
-  if (change->kind >= ChangeKind::kWritten) co_return co_await touch(change);
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::create_or_remove(const ForeignChange* change) {
   if (kernel_inode(change->place.directory) == nullptr) co_return Outcome::kRaised;
   const bool is_directory = change->type == FileType::kDirectory;
   Result<Sight> at = co_await look_at(&change->place, change->inode);
   if (!at) co_return at.error();
-  if (change->kind == ChangeKind::kRemoved) co_return co_await leave(std::move(*at), is_directory, false);
-  co_return co_await arrive(std::move(*at), is_directory, change->with_content);
+  Task<Result<Outcome>> raised = change->kind == ChangeKind::kRemoved
+                                     ? leave(std::move(*at), is_directory, false)
+                                     : arrive(std::move(*at), is_directory, change->with_content);
+  const Result<Outcome> outcome = co_await std::move(raised);
+  co_return outcome;
+}
+
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::replay_once(const ForeignChange* change) {
+  if (change->kind == ChangeKind::kMoved) return move(change);
+  return change->kind >= ChangeKind::kWritten ? touch(change) : create_or_remove(change);
 }
 
 Task<Result<void>> ChangeReplay::replay(const ForeignChange* change) {
@@ -268,7 +279,7 @@ Task<Result<void>> ChangeReplay::replay(const ForeignChange* change) {
   for (int attempt = 0; outcome && has_name && attempt < kReplayAttempts; ++attempt) {
     outcome = co_await replay_once(change);
     if (outcome && *outcome == Outcome::kRaised) co_return Result<void>();
-    if (outcome && *outcome == Outcome::kFailed) break;
+    if (outcome && *outcome != Outcome::kOvertaken) break;
   }
   // As when the mount's user may not write there. Most watchers then read the directory again.
   if (outcome && has_name) outcome = co_await tell_inode(change->place.directory, change->place.path);

@@ -33,12 +33,11 @@ class ChangeReplay {
     std::string path;                 // of its directory
     std::optional<Attributes> truth;  // no value: the masters were not asked; inode 0: no such name
     bool is_live = false;             // the kernel has the true inode under this name
-    bool keeps_directory =
-        false;  // the kernel has a directory here that lives on elsewhere, perhaps with mounts below it
-    bool is_changed_here = false;  // perhaps after the change that is replayed
+    bool keeps_inode = false;         // the kernel has one here that lives on elsewhere, and may carry mounts
+    bool is_changed_here = false;     // perhaps after the change that is replayed
 
     bool exists() const { return truth && truth->inode; }
-    bool may_hide() const { return !is_live && !keeps_directory; }
+    bool may_hide() const { return !is_live && !keeps_inode; }
     Sight finding(ReplayName::Finds finds) const;
   };
 
@@ -52,6 +51,7 @@ class ChangeReplay {
   Task<Result<Outcome>> raise_attributes(Sight at);
   Task<Result<Outcome>> tell_inode(InodeId inode, std::string path = {});
   Task<Result<Outcome>> replay_once(const ForeignChange* change);
+  Task<Result<Outcome>> create_or_remove(const ForeignChange* change);
   Task<Result<Outcome>> leave(Sight from, bool is_directory, bool moves);
   Task<Result<Outcome>> arrive(Sight to, bool is_directory, bool moves);
   Task<Result<Outcome>> move(const ForeignChange* change);

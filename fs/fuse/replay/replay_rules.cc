@@ -72,18 +72,21 @@ InodeId ReplayRules::kernels_inode(InodeId directory, std::string_view name) con
   return known != nullptr ? known->names().inode_of(name) : InodeId();
 }
 
-// On its way, the replayer finds the directories where the kernel has them. If one was moved, the truth would make the
-// kernel unmount the filesystems below it.
+// Other names lead to the inodes that the kernel has. If one was moved, the truth would make the kernel unmount the
+// filesystems on and below it.
 ReplayVerdict ReplayRules::judge_lookup(const ReplayRequest& request) {
   if (request.inode == inodes_.root().id() && request.name == ghost_home_name())
     return {.kind = VerdictKind::kGhostEntry, .inode = kGhostHome};
-  if (call_ && is_named(call_->step.at, request.inode, request.name))
-    return judge_named(call_->step.at, call_->has_asked_at, request);
-  if (call_ && is_named(call_->step.to, request.inode, request.name))
-    return judge_named(call_->step.to, call_->has_asked_to, request);
+  ReplayVerdict verdict;
+  if (call_ && is_named(call_->step.at, request.inode, request.name)) {
+    verdict = judge_named(call_->step.at, call_->has_asked_at, request);
+  } else if (call_ && is_named(call_->step.to, request.inode, request.name)) {
+    verdict = judge_named(call_->step.to, call_->has_asked_to, request);
+  }
+  if (verdict.kind != VerdictKind::kPass) return verdict;
   if (is_ghost(request.inode)) return {.kind = VerdictKind::kResult, .error = ENOENT};
-  const KernelInode* known = inodes_.find(kernels_inode(request.inode, request.name));
-  if (known != nullptr && known->is_directory()) return {.kind = VerdictKind::kEntry, .inode = known->id()};
+  const InodeId known = kernels_inode(request.inode, request.name);
+  if (inodes_.find(known) != nullptr) return {.kind = VerdictKind::kEntry, .inode = known};
   return {};
 }
 
@@ -128,6 +131,7 @@ bool ReplayRules::is_overtaken(const ReplayRequest& request) const {
   if (call_->outcome == Outcome::kOvertaken) return true;
   if (changes_names(request.opcode)) {
     const bool has_asked = call_->has_asked_at && (call_->has_asked_to || step.kind != CallKind::kMove);
+    if (step.at.finds == Finds::kInode && !may_hide(step.at)) return true;
     return !has_asked || has_changed(step.at) || has_changed(step.to);
   }
   if (is_ghost(request.inode)) return has_changed(step.at);
@@ -165,7 +169,9 @@ void ReplayRules::withdraw() {
 
 ReplayRules::Outcome ReplayRules::finish() {
   const std::optional<Call> call = std::exchange(call_, std::nullopt);
-  return call ? call->outcome : Outcome::kFailed;
+  if (!call) return Outcome::kFailed;
+  return call->outcome == Outcome::kFailed && call->has_asked_at && call->has_asked_to ? Outcome::kPinned
+                                                                                       : call->outcome;
 }
 
 }  // namespace cairn

@@ -67,6 +67,7 @@ class ReplayRules {
   enum class Outcome : uint8_t {
     kRaised,
     kOvertaken,  // programs have used its names meanwhile: choose a call again
+    kPinned,     // the kernel has found both names of a move, and refuses it: one may be a mountpoint
     kFailed,
   };
   // The accepted call was refused after all.

@@ -26,7 +26,7 @@ bool is_watcher(const std::filesystem::path& descriptor) {
   std::array<char, 32> target{};
   const ssize_t bytes = ::readlink(descriptor.c_str(), target.data(), target.size());
   const std::string_view text(target.data(), bytes > 0 ? static_cast<size_t>(bytes) : 0);
-  return text == "anon_inode:inotify" || text == "anon_inode:[fanotify]";
+  return text == "anon_inode:inotify";
 }
 
 }  // namespace

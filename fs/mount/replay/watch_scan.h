@@ -1,4 +1,4 @@
-// Finds the inodes of a mount that programs watch with inotify or fanotify. Only /proc shows them.
+// Finds the inodes of a mount that programs watch with inotify. Only /proc shows them.
 #pragma once
 
 #include <cstdint>

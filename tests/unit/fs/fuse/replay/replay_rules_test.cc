@@ -77,7 +77,7 @@ TEST_F(ReplayRulesTest, ACallNeedsItsOwnLookups) {
 TEST_F(ReplayRulesTest, ANameIsHiddenOnlyWhileItIsOutdated) {
   tell(kFile);
   rules.announce({.kind = Kind::kCreateFile, .at = named(Finds::kNothing)});
-  EXPECT_EQ(ask(FUSE_LOOKUP), ReplayVerdict());
+  EXPECT_EQ(ask(FUSE_LOOKUP).inode, kFile);
   EXPECT_EQ(ask(FUSE_MKNOD), kRefused);
 
   ReplayName outdated = named(Finds::kNothing);
@@ -86,7 +86,7 @@ TEST_F(ReplayRulesTest, ANameIsHiddenOnlyWhileItIsOutdated) {
   rules.announce({.kind = Kind::kCreateFile, .at = outdated});
   EXPECT_EQ(ask(FUSE_LOOKUP).error, ENOENT);
   tell(kFile);
-  EXPECT_EQ(ask(FUSE_LOOKUP), ReplayVerdict());
+  EXPECT_EQ(ask(FUSE_LOOKUP).inode, kFile);
 }
 
 TEST_F(ReplayRulesTest, ALaterChangeOnThisMountHasTheLastEvent) {
@@ -110,6 +110,8 @@ TEST_F(ReplayRulesTest, AFileThatIsOpenForWritingGetsOnlyAttrib) {
 TEST_F(ReplayRulesTest, ADirectoryOnTheWayStaysWhereTheKernelHasIt) {
   tell(kFile, FileType::kDirectory);
   EXPECT_EQ(ask(FUSE_LOOKUP), (ReplayVerdict{.kind = Verdict::kEntry, .inode = kFile}));
+  rules.announce({.kind = Kind::kAttributes, .at = named(Finds::kTruth)});
+  EXPECT_EQ(ask(FUSE_LOOKUP).kind, Verdict::kEntry);
 }
 
 TEST_F(ReplayRulesTest, TheReplayersHandleIsKnownWithoutItsProcess) {

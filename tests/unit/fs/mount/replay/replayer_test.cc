@@ -59,7 +59,7 @@ TEST(WatchScanTest, FindsTheWatchesOfOneMount) {
   std::set<uint64_t> inodes;
   add_watches(
       "pos:\t0\nino:\t1057\ninotify wd:2 ino:2a sdev:4b mask:fce\ninotify wd:1 ino:7 sdev:80004b mask:2\n"
-      "fanotify ino:ff sdev:4b mflags:0\nfanotify sdev:4b mflags:0",
+      "inotify wd:3 ino:ff sdev:4b mask:2",
       0x4b, inodes);
   EXPECT_EQ(inodes, (std::set<uint64_t>{0x2a, 0xff}));
 }
