@@ -373,7 +373,7 @@ TEST(CompressionRace, DeletionsDoNotSpoilARewrite) {
   ASSERT_EQ(t.files("making"), 1U);
   while (t.files("making") > 0)
     ASSERT_TRUE(t.world->step());
-  EXPECT_EQ(t.files(".zlog"), 1U);
+  EXPECT_TRUE(t.disk().exists(t.compressed(1)).value());
   EXPECT_EQ(t.unreadable(), 0U);
 }
 
