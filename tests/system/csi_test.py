@@ -249,6 +249,19 @@ def only_the_first_volume_freezes_the_mounts(cluster):
         cairn("trash", "restore", f"{pod}/file")
 
 
+def a_class_gives_its_volumes_lists_of_changes(cluster):
+    with plugins(cluster) as (controller, node):
+        volume = controller.create("listed", 8 * MIB, changes="2d").volume_id
+        pod = node.publish(volume, "pod")
+        watch = functools.partial(cairn, "watch", pod, "--position-file", f"{cluster.folder}/position", "--once")
+        assert watch() == ""
+        write(f"{pod}/file")
+        cairn("sync", pod)
+        assert " created file " in watch()
+        refused("noadmin", "changes", "off", f"{node.mount}/csi/{volume}")
+        node.unpublish(volume, pod)
+
+
 def a_class_limits_the_rates_of_its_volumes(cluster):
     with plugins(cluster) as (controller, node):
         volume = controller.create("slow", 8 * MIB, bytesPerSecond="100Mi", changesPerSecond="5").volume_id
@@ -583,4 +596,4 @@ if __name__ == "__main__":
           only_the_first_volume_freezes_the_mounts, a_class_limits_the_rates_of_its_volumes, a_clone_is_as_safe_as_an_empty_volume_of_its_class,
           one_node_writes_at_a_time, a_group_changes_the_files_only_once, killed_calls_leave_nothing, snapshots_return_with_a_volume_that_was_moved_aside,
           a_broken_mount_starts_no_pod, the_certificates_of_a_cluster_are_not_replaced_by_foreign_ones, only_a_mount_starts_without_its_zone,
-          a_locked_snapshot_stays_after_its_deletion, the_quick_start_needs_no_grpc])
+          a_locked_snapshot_stays_after_its_deletion, a_class_gives_its_volumes_lists_of_changes, the_quick_start_needs_no_grpc])
