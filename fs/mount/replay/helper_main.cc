@@ -24,24 +24,25 @@ void send_to_mount(char letter, std::string_view rest) {
   (void)::send(STDIN_FILENO, message.data(), message.size(), MSG_NOSIGNAL);  // if the mount is gone, recv() tells
 }
 
-void send_watches(uint32_t device_minor) {
+Result<void> send_watches(uint32_t device_minor) {
+  const Result<std::set<uint64_t>> watched = scan_watches(device_minor);
+  if (!watched) return watched.error();
   std::string part;
-  for (const uint64_t inode : scan_watches(device_minor)) {
+  for (const uint64_t inode : *watched) {
     part += bytes_of_record(inode);
     if (part.size() >= helper_protocol::kMessageBytesMax / 2)
       send_to_mount(helper_protocol::kPart, std::exchange(part, {}));
   }
   send_to_mount(helper_protocol::kPart, part);
+  return {};
 }
 
 Result<void> carry_out(std::string_view order, ReplayedCalls& calls) {
   std::vector<std::string> fields;
   for (const auto field : std::views::split(order.substr(1), '\0'))
     fields.emplace_back(std::string_view(field));
-  if (order.front() == helper_protocol::kScan && !fields.empty()) {
-    send_watches(leading_number<uint32_t>(fields[0]));
-    return {};
-  }
+  if (order.front() == helper_protocol::kScan && !fields.empty())
+    return send_watches(leading_number<uint32_t>(fields[0]));
   if (order.front() != helper_protocol::kCall || fields.size() != kCallFields + 1) return ErrorCode::kBadMessage;
   const ReplayedCalls::Mount mount{
       .ticket = fields[0], .path = fields[1], .minor = leading_number<uint32_t>(fields[2])};

@@ -1,6 +1,7 @@
 #include "fs/mount/replay/watch_scan.h"
 
 #include <array>
+#include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <ranges>
@@ -14,12 +15,13 @@ namespace {
 
 constexpr int kHexadecimal = 16;
 
-// Skips what cannot be read: processes come and go.
-void each_entry(const std::filesystem::path& directory, const auto& visit) {
+// Returns the errno that has ended the listing, or 0.
+int each_entry(const std::filesystem::path& directory, const auto& visit) {
   std::error_code failed;
   for (std::filesystem::directory_iterator entry(directory, failed), end; !failed && entry != end;
        entry.increment(failed))
     visit(entry->path());
+  return failed.value();
 }
 
 bool is_watcher(const std::filesystem::path& descriptor) {
@@ -43,17 +45,24 @@ void add_watches(std::string_view fdinfo, uint32_t device_minor, std::set<uint64
   }
 }
 
-std::set<uint64_t> scan_watches(uint32_t device_minor) {
+// Other errors than a shortage are normal, because processes come and go.
+Result<std::set<uint64_t>> scan_watches(uint32_t device_minor) {
   std::set<uint64_t> inodes;
-  each_entry("/proc", [&](const std::filesystem::path& process) {
+  int shortage = 0;
+  const auto check = [&shortage](int error) {
+    if (error == EMFILE || error == ENFILE || error == ENOMEM) shortage = error;
+  };
+  check(each_entry("/proc", [&](const std::filesystem::path& process) {
     if (leading_number<uint32_t>(process.filename().native()) == 0) return;
-    each_entry(process / "fd", [&](const std::filesystem::path& descriptor) {
+    check(each_entry(process / "fd", [&](const std::filesystem::path& descriptor) {
       if (!is_watcher(descriptor)) return;
       std::ifstream file(process / "fdinfo" / descriptor.filename());
+      if (!file) check(errno);
       for (std::string line; std::getline(file, line);)
         add_watches(line, device_minor, inodes);
-    });
-  });
+    }));
+  }));
+  if (shortage != 0) return errno_error("the search for watches in /proc", {shortage, std::generic_category()});
   return inodes;
 }
 

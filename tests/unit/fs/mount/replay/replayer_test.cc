@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <gtest/gtest.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/wait.h>
@@ -62,6 +63,17 @@ TEST(WatchScanTest, FindsTheWatchesOfOneMount) {
       "inotify wd:3 ino:ff sdev:4b mask:2",
       0x4b, inodes);
   EXPECT_EQ(inodes, (std::set<uint64_t>{0x2a, 0xff}));
+}
+
+TEST(WatchScanTest, FailsWithoutDescriptors) {
+  rlimit before{};
+  ASSERT_EQ(0, ::getrlimit(RLIMIT_NOFILE, &before));
+  const rlimit none{.rlim_cur = 0, .rlim_max = before.rlim_max};
+  ASSERT_TRUE(scan_watches(0x4b));
+  ASSERT_EQ(0, ::setrlimit(RLIMIT_NOFILE, &none));
+  const bool has_scanned = static_cast<bool>(scan_watches(0x4b));
+  ASSERT_EQ(0, ::setrlimit(RLIMIT_NOFILE, &before));
+  EXPECT_FALSE(has_scanned);
 }
 
 }  // namespace
