@@ -159,6 +159,18 @@ def no_replay_reaches_the_tree_through_kills_and_remounts(cluster):
     assert_consistent(cluster)
 
 
+def a_list_that_returns_repeats_no_events(cluster):
+    writer, = start(cluster)
+    cairn("changes", "on", writer)
+    os.makedirs(f"{writer}/t/old")
+    cairn("changes", "off", writer)
+    mount = Mount(cluster, "watcher", "inotify,subdir=/t")
+    with Watcher(mount.path, ".") as watcher:
+        wait_for("the warning", lambda: mount.events("mount.no_inotify"))
+        cairn("changes", "on", writer)
+        assert ("create", "old") not in events_until_marker(cluster, mount, watcher, f"{writer}/t")
+
+
 def the_option_says_what_it_needs(cluster):
     plain, = start(cluster)
     os.mkdir(f"{plain}/t")
@@ -189,4 +201,4 @@ def the_option_says_what_it_needs(cluster):
 
 if __name__ == "__main__":
     main([events_are_those_of_local_changes, programs_keep_their_names_and_mounts, no_replay_reaches_the_tree_through_kills_and_remounts,
-          the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)
+          a_list_that_returns_repeats_no_events, the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)

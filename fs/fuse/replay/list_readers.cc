@@ -77,12 +77,14 @@ Task<Result<std::vector<ChangeListInfo>>> ListReaders::lists_in_mount() {
   Result<ChangeListsReply> page = co_await ask(root, ChangeListsRequest{});
   if (!page && !page.failed_with(ErrorCode::kPermission) && !page.failed_with(ErrorCode::kAccess))
     co_return page.error();
-  if (page) {
-    const auto above = std::ranges::find_if(page->lists, &ChangeListInfo::on);
-    if (above != page->lists.end())
-      co_return std::vector{ChangeListInfo{.path = ".", .on = true, .directory = root, .end = above->end}};
-  }
   std::vector<ChangeListInfo> found;
+  if (page && !page->lists.empty()) {
+    // A list that is off counts, too. Otherwise it would look new when it is turned on again.
+    const auto on = std::ranges::find_if(page->lists, &ChangeListInfo::on);
+    const ChangeListInfo& above = on != page->lists.end() ? *on : page->lists.front();
+    found.push_back({.path = ".", .on = above.on, .directory = root, .end = above.end});
+    if (above.on) co_return found;
+  }
   uint64_t after = 0;
   for (int pages = 0; pages == 0 || after != 0; ++pages) {
     if (pages > 1) (void)co_await tasks_.sleep_for(kFindListsPause);
