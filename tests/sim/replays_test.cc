@@ -1,4 +1,5 @@
 // Which calls mount 1 replays for the changes of mount 0. `cairn_sim --kernel --inotify` adds races and faults.
+#include <algorithm>
 #include <gtest/gtest.h>
 
 #include "tests/sim/change_follower.h"
@@ -49,6 +50,16 @@ TEST_F(Replays, UnlinkAWatchedFileOnlyWhenItIsGone) {
   EXPECT_EQ(replayed(), (Kinds{Kind::kAttributes, Kind::kRemoveFile}));  // the last call removes a ghost
   ASSERT_EQ(0, run(0, kernel(0).unlink("/g")));
   EXPECT_EQ(replayed(), (Kinds{Kind::kRemoveFile, Kind::kRemoveFile}));
+}
+
+TEST_F(Replays, HideNoRemovedDirectoryAboveALiveOne) {
+  for (const char* path : {"/d/old", "/d/old/live", "/d/empty", "/elsewhere"})
+    ASSERT_EQ(0, run(1, kernel(1).mkdir(path)));
+  ASSERT_EQ(0, run(0, kernel(0).rename("/d/old/live", "/elsewhere/live")));
+  ASSERT_EQ(0, run(0, kernel(0).rmdir("/d/old")));
+  EXPECT_EQ(0, std::ranges::count(replayed(), Kind::kRemoveDirectory));
+  ASSERT_EQ(0, run(0, kernel(0).rmdir("/d/empty")));
+  EXPECT_EQ(1, std::ranges::count(replayed(), Kind::kRemoveDirectory));
 }
 
 TEST_F(Replays, SkipOwnChangesAndThoseThatNobodyWatches) {

@@ -104,7 +104,8 @@ Task<void> DirectoryMoves::wait_for_locks(int thread, InodeId old_parent) {
     (void)co_await moved_.wait_until(clock_, clock_.now() + kPollPeriod);
   --lookups_;
   mover_ = thread;
-  moving_until_ = clock_.now() + kMoveTime;
+  last_move_ = clock_.now();
+  moving_until_ = last_move_ + kMoveTime;
 }
 
 }  // namespace cairn

@@ -40,6 +40,8 @@ class DirectoryMoves {
   InodeId moves_from(InodeId found, InodeId directory);
   // Await this before answering that LOOKUP.
   Task<void> wait_for_locks(int thread, InodeId old_parent);
+  // When such a LOOKUP was last under way.
+  TimePoint last_move() const { return lookups_ > 0 ? clock_.now() : last_move_; }
 
  private:
   struct Changer {
@@ -66,6 +68,7 @@ class DirectoryMoves {
   size_t next_move_ = 0;
   int lookups_ = 0;  // LOOKUPs that wait for the locks
   int mover_ = 0;    // the thread whose LOOKUP was answered last
+  TimePoint last_move_{};
   TimePoint moving_until_{};
   Condition moved_;
 };

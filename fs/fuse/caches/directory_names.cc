@@ -22,6 +22,12 @@ InodeId DirectoryNames::inode_of(std::string_view name) const {
   return found == names_.end() ? InodeId() : found->second.inode;
 }
 
+void DirectoryNames::append_inodes(std::vector<InodeId>& inodes) const {
+  for (const auto& [text, name] : names_) {
+    if (name.inode) inodes.push_back(name.inode);
+  }
+}
+
 void DirectoryNames::set_inode(std::string_view name, InodeId inode) {
   find_or_add(name).inode = inode;
 }
@@ -31,6 +37,16 @@ NameTimeout DirectoryNames::erase(std::string_view name, InodeId inode) {
   if (found == names_.end() || found->second.inode != inode) return {};
   found->second.inode = {};
   return found->second.is_target ? found->second.timeout : names_.extract(found).mapped().timeout;
+}
+
+void DirectoryNames::found_elsewhere(std::string_view name, TimePoint now, TimePoint applied) {
+  std::erase_if(found_elsewhere_, [&](const Leaving& one) { return one.until <= now || one.name == name; });
+  found_elsewhere_.push_back({.name = std::string(name), .inode = {}, .until = applied});
+}
+
+TimePoint DirectoryNames::kept_until(std::string_view name) const {
+  const auto found = std::ranges::find(found_elsewhere_, name, &Leaving::name);
+  return found == found_elsewhere_.end() ? TimePoint() : found->until;
 }
 
 void DirectoryNames::leaves(std::string_view name, TimePoint applied) {

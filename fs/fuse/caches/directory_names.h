@@ -35,6 +35,7 @@ class DirectoryNames {
  public:
   // The inode that the kernel last received under this name; 0 if there is none.
   InodeId inode_of(std::string_view name) const;
+  void append_inodes(std::vector<InodeId>& inodes) const;
   void set_inode(std::string_view name, InodeId inode);
   // Removes the name if it belongs to `inode`, and returns its timeout. The target of a rename only loses its inode.
   NameTimeout erase(std::string_view name, InodeId inode);
@@ -44,6 +45,10 @@ class DirectoryNames {
   // The kernel has processed that answer if it begins another change here, or forgets the name's inode.
   void change_begins() { leaving_.reset(); }
   void forgotten(InodeId inode);
+  // The kernel was sent a subdirectory under another name. It may keep the subdirectory under this one until `applied`.
+  void found_elsewhere(std::string_view name, TimePoint now, TimePoint applied);
+  // That time; in the past for all other names.
+  TimePoint kept_until(std::string_view name) const;
   // A rename may move another name here, with this timeout. Call rename_ended() afterwards.
   void may_be_target(std::string_view name, const NameTimeout& timeout);
   void rename_ended(std::string_view name);
@@ -83,6 +88,7 @@ class DirectoryNames {
 
   std::map<std::string, Name, std::less<>> names_;
   std::optional<Leaving> leaving_;
+  std::vector<Leaving> found_elsewhere_;
   NameTimeout unlisted_;
   TimePoint until_{};
 };

@@ -153,6 +153,8 @@ void KernelInode::named(const Attributes& attributes, InodeId directory, std::st
   const bool another = parent_ && (parent_ != directory || name_ != name);
   const bool only_one = attributes.type == FileType::kDirectory || attributes.nlink <= 1;
   several_names_ = !only_one && (several_names_ || another);
+  if (DirectoryNames* names = another && is_directory() ? all_.names_in(parent_) : nullptr)
+    names->found_elsewhere(name_, all_.clock_.now(), all_.clock_.now() + kTakenWithin);
   set_place(directory, name);
 }
 

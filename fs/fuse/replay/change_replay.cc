@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <climits>
+#include <set>
 #include <sys/stat.h>
 #include <utility>
 
+#include "common/base/log.h"
 #include "fs/client/data/temporary_errors.h"
 #include "fs/fuse/replay/ghosts.h"
 
@@ -18,6 +20,8 @@ constexpr int kReplayAttempts = 3;
 constexpr Duration kOwnChangeCountsFor = std::chrono::minutes(2);
 // To read a file's size makes its writer commit, and each commit is another change.
 constexpr Duration kModifyPause = std::chrono::milliseconds(200);
+// A rename makes the kernel fail a program's lookup of a moved directory. The kernel tries only once more.
+constexpr Duration kSecondLookupWithin = std::chrono::milliseconds(100);
 
 std::string whole_path(const ForeignChange::Place& place) {
   return place.name.empty() ? std::string() : place.path + '/' + place.name;
@@ -59,6 +63,10 @@ std::optional<std::string> ChangeReplay::kernels_path(InodeId directory) const {
 // A lookup takes the directory's lease from its writer. So this asks only if programs here may know the name.
 Task<Result<ChangeReplay::Sight>> ChangeReplay::look_at(const ForeignChange::Place* place, InodeId inode) {
   const KernelInode* directory = kernel_inode(place->directory);
+  if (directory != nullptr && mount_.clock.now() < directory->names().kept_until(place->name)) {
+    (void)co_await tasks_.sleep_until(directory->names().kept_until(place->name));
+    directory = kernel_inode(place->directory);
+  }
   const KernelInode* had = directory != nullptr ? kernel_inode(directory->names().inode_of(place->name)) : nullptr;
   const std::optional<TimePoint> changed = std::max(rules_.changed_here(place->directory, place->name), taken_over_);
   Sight sight{.name = {.directory = place->directory,
@@ -80,10 +88,27 @@ Task<Result<ChangeReplay::Sight>> ChangeReplay::look_at(const ForeignChange::Pla
   sight.is_live = sight.exists() && (sight.truth->inode == sight.name.outdated || may_have_name);
   had = kernel_inode(sight.name.outdated);
   if (sight.is_live || had == nullptr || !had->is_directory()) co_return sight;
-  const Result<AttributesView> elsewhere = co_await mount_.file_system.get_attributes(sight.name.outdated);
-  if (!elsewhere && is_masters_trouble(elsewhere.code())) co_return elsewhere.error();
-  sight.keeps_inode = elsewhere && elsewhere->attributes.nlink > 0;
+  const Result<bool> lives = co_await has_live_directory(sight.name.outdated);
+  if (!lives) co_return lives.error();
+  sight.keeps_inode = *lives;
   co_return sight;
+}
+
+// Whether `top` still exists, or any directory that the kernel has below it. Unwatched moves are not replayed, so the
+// kernel may have live directories below a removed one.
+Task<Result<bool>> ChangeReplay::has_live_directory(InodeId top) {
+  std::set<InodeId> seen;
+  for (std::vector<InodeId> waiting{top}; !waiting.empty();) {
+    const InodeId id = waiting.back();
+    waiting.pop_back();
+    const KernelInode* known = kernel_inode(id);
+    if (known == nullptr || !known->is_directory() || !seen.insert(id).second) continue;
+    known->names().append_inodes(waiting);
+    const Result<AttributesView> view = co_await mount_.file_system.get_attributes(id);
+    if (!view && is_masters_trouble(view.code())) co_return view.error();
+    if (view && view->attributes.nlink > 0) co_return true;
+  }
+  co_return false;
 }
 
 ChangeReplay::Sight ChangeReplay::in_ghost_home(InodeId inode) const {
@@ -94,6 +119,9 @@ ChangeReplay::Sight ChangeReplay::in_ghost_home(InodeId inode) const {
 // ---------------------------------------------------------------- single calls
 
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::call(Kind kind, Sight at, Sight to) {
+  if (const TimePoint free = mount_.moves.last_move() + kSecondLookupWithin;
+      kind == Kind::kMove && mount_.clock.now() < free)
+    (void)co_await tasks_.sleep_until(free);
   ReplayCall order{.kind = kind, .at = {std::move(at.path), at.name.name}, .to = {std::move(to.path), to.name.name}};
   rules_.announce({.kind = kind, .at = std::move(at.name), .to = std::move(to.name)});
   const Result<void> made = co_await replayer_.call(std::move(order));
@@ -173,6 +201,12 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::move(const ForeignChange* chan
   const bool is_directory = change->type == FileType::kDirectory;
   Result<Sight> from = co_await look_at(&change->from, change->inode);
   if (!from) co_return from.error();
+  // A late answer to a program can confirm a name that a replay has just moved. The kernel then has the directory under
+  // another name than this mount believes, perhaps under `from`. A walk to the directory corrects that.
+  if (is_directory && from->name.outdated != change->inode) {
+    const Result<Outcome> walked = co_await tell_inode(change->inode);
+    if (!walked || *walked == Outcome::kOvertaken) co_return walked;
+  }
   const Result<Sight> to = co_await look_at(&change->place, change->inode);
   if (!to) co_return to.error();
   const bool is_real = from->name.outdated == change->inode && !from->is_live;
@@ -283,6 +317,11 @@ Task<Result<void>> ChangeReplay::replay(const ForeignChange* change) {
   }
   // As when the mount's user may not write there. Most watchers then read the directory again.
   if (outcome && has_name) outcome = co_await tell_inode(change->place.directory, change->place.path);
+  if (outcome && has_name && *outcome != Outcome::kRaised &&
+      std::exchange(unreached_, change->place.directory) != change->place.directory) {
+    log_warning("mount.inotify_gap", "path={} reason={}", quoted(change->place.path),
+                quoted("this directory could not be reached, so an event is missing"));
+  }
   if (outcome && change->from.directory != change->place.directory)
     outcome = co_await tell_inode(change->from.directory, change->from.path);
   if (!outcome) co_return outcome.error();

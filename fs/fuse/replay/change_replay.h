@@ -33,7 +33,7 @@ class ChangeReplay {
     std::string path;                 // of its directory
     std::optional<Attributes> truth;  // no value: the masters were not asked; inode 0: no such name
     bool is_live = false;             // the kernel has the true inode under this name
-    bool keeps_inode = false;         // the kernel has one here that lives on elsewhere, and may carry mounts
+    bool keeps_inode = false;         // the kernel has a directory here or below that lives on, and may carry mounts
     bool is_changed_here = false;     // perhaps after the change that is replayed
 
     bool exists() const { return truth && truth->inode; }
@@ -44,6 +44,7 @@ class ChangeReplay {
   KernelInode* kernel_inode(InodeId inode) const;
   std::optional<std::string> kernels_path(InodeId directory) const;
   Task<Result<Sight>> look_at(const ForeignChange::Place* place, InodeId inode);
+  Task<Result<bool>> has_live_directory(InodeId top);
   Sight in_ghost_home(InodeId inode) const;
 
   Task<Result<Outcome>> call(Kind kind, Sight at, Sight to);
@@ -64,7 +65,8 @@ class ChangeReplay {
   Replayer& replayer_;
   TaskGroup& tasks_;
   std::optional<TimePoint> taken_over_;
-  InodeId modified_;  // the last live file that has got IN_MODIFY, and when
+  InodeId unreached_;  // the last directory whose missing event was logged
+  InodeId modified_;   // the last live file that has got IN_MODIFY, and when
   TimePoint modified_at_{};
 };
 

@@ -65,8 +65,8 @@ Attributes last_attributes(const KernelInode& inode, const Error& error) {
 bool ReplayGate::takes_request() {
   const ReplayRequest request = parse_replay_request({channel_.message(), channel_.message_bytes()});
   if (takes_ticket(request)) return true;
-  const ReplayVerdict verdict =
-      is_replayed(request) ? rules_.judge(request) : rules_.judge_other(request, mount_.clock.now());
+  const ReplayVerdict verdict = is_replayed(request) ? rules_.judge(request, mount_.clock.now())
+                                                     : rules_.judge_other(request, mount_.clock.now());
   if (verdict.kind == ReplayVerdict::Kind::kPass) return false;
   note_request(request, verdict);
   answer(request, verdict);

@@ -15,6 +15,8 @@ using Finds = ReplayName::Finds;
 
 // After ENOENT or EINTR, the kernel would drop the name.
 constexpr ReplayVerdict kRefusal{.kind = VerdictKind::kResult, .error = EPERM};
+// For a lookup. After any other error, the kernel would drop the name.
+constexpr ReplayVerdict kNoAnswer{.kind = VerdictKind::kResult, .error = ENOMEM};
 
 uint32_t opcode_of(CallKind kind) {
   constexpr std::array kOpcodes{FUSE_MKNOD,  FUSE_MKDIR,   FUSE_UNLINK, FUSE_RMDIR,
@@ -57,10 +59,10 @@ std::optional<TimePoint> ReplayRules::changed_here(InodeId directory, std::strin
 
 // ---------------------------------------------------------------- the replayer
 
-ReplayVerdict ReplayRules::judge(const ReplayRequest& request) {
+ReplayVerdict ReplayRules::judge(const ReplayRequest& request, TimePoint now) {
   if (request.handle == kReplayHandle) return {.kind = VerdictKind::kResult};
   if (is_kernels_own(request)) return {};
-  if (request.opcode == FUSE_LOOKUP) return judge_lookup(request);
+  if (request.opcode == FUSE_LOOKUP) return judge_lookup(request, now);
   if (request.opcode != FUSE_GETATTR && request.opcode != FUSE_GETXATTR) return judge_change(request);
   if (!is_ghost(request.inode)) return {};
   if (request.opcode == FUSE_GETXATTR) return {.kind = VerdictKind::kResult, .error = ENODATA};
@@ -74,9 +76,15 @@ InodeId ReplayRules::kernels_inode(InodeId directory, std::string_view name) con
 
 // Other names lead to the inodes that the kernel has. If one was moved, the truth would make the kernel unmount the
 // filesystems on and below it.
-ReplayVerdict ReplayRules::judge_lookup(const ReplayRequest& request) {
+ReplayVerdict ReplayRules::judge_lookup(const ReplayRequest& request, TimePoint now) {
   if (request.inode == inodes_.root().id() && request.name == ghost_home_name())
     return {.kind = VerdictKind::kGhostEntry, .inode = kGhostHome};
+  if (const KernelInode* directory = inodes_.find(request.inode); directory != nullptr &&
+                                                                  now < directory->names().kept_until(request.name) &&
+                                                                  !kernels_inode(request.inode, request.name)) {
+    if (call_) call_->outcome = Outcome::kOvertaken;
+    return kNoAnswer;
+  }
   ReplayVerdict verdict;
   if (call_ && is_named(call_->step.at, request.inode, request.name)) {
     verdict = judge_named(call_->step.at, call_->has_asked_at, request);

@@ -76,7 +76,7 @@ class ReplayRules {
   // The announced move, once it was accepted, if it moves an inode that is not a ghost. Otherwise null.
   const ReplayStep* real_move() const;
 
-  ReplayVerdict judge(const ReplayRequest& request);
+  ReplayVerdict judge(const ReplayRequest& request, TimePoint now);
   // For the requests of all other processes.
   ReplayVerdict judge_other(const ReplayRequest& request, TimePoint now);
 
@@ -99,7 +99,7 @@ class ReplayRules {
   using OwnChanges = std::array<OwnChange, 32'768>;
   static size_t slot_of(InodeId directory, std::string_view name);
 
-  ReplayVerdict judge_lookup(const ReplayRequest& request);
+  ReplayVerdict judge_lookup(const ReplayRequest& request, TimePoint now);
   ReplayVerdict judge_named(ReplayName& name, bool& has_asked, const ReplayRequest& request);
   ReplayVerdict judge_change(const ReplayRequest& request);
   bool is_announced(const ReplayRequest& request) const;

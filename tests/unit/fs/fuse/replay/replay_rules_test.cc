@@ -36,7 +36,7 @@ class ReplayRulesTest : public ::testing::Test {
     return {.directory = kRootInode, .name = name, .finds = finds, .inode = kFile};
   }
   ReplayVerdict ask(uint32_t opcode, const char* name = "f", InodeId inode = kRootInode) {
-    return rules.judge({.opcode = opcode, .number = 2, .inode = inode, .name = name});
+    return rules.judge({.opcode = opcode, .number = 2, .inode = inode, .name = name}, {});
   }
 
   StillClock clock;
@@ -50,7 +50,7 @@ TEST_F(ReplayRulesTest, OnlyReadsAndTheKernelsOwnRequestsReachTheOperations) {
                                    FUSE_BATCH_FORGET, FUSE_INTERRUPT, FUSE_RELEASE,  FUSE_DESTROY};
   for (uint32_t opcode = 0; opcode < 100; ++opcode)
     EXPECT_EQ(ask(opcode), passing.contains(opcode) ? ReplayVerdict() : kRefused) << opcode;
-  EXPECT_EQ(rules.judge({.opcode = FUSE_WRITE, .inode = kFile, .writes_back = true}), ReplayVerdict());
+  EXPECT_EQ(rules.judge({.opcode = FUSE_WRITE, .inode = kFile, .writes_back = true}, {}), ReplayVerdict());
 }
 
 TEST_F(ReplayRulesTest, OnlyTheAnnouncedCallSucceeds) {
@@ -69,7 +69,7 @@ TEST_F(ReplayRulesTest, ACallNeedsItsOwnLookups) {
   for (const char* asked : {"f", "g"}) {
     rules.announce({.kind = Kind::kMove, .at = named(Finds::kGhostFile), .to = named(Finds::kNothing, "g")});
     ask(FUSE_LOOKUP, asked);
-    EXPECT_EQ(rules.judge(rename), kRefused);
+    EXPECT_EQ(rules.judge(rename, {}), kRefused);
     EXPECT_EQ(rules.finish(), Outcome::kOvertaken);
   }
 }
@@ -112,6 +112,16 @@ TEST_F(ReplayRulesTest, ADirectoryOnTheWayStaysWhereTheKernelHasIt) {
   EXPECT_EQ(ask(FUSE_LOOKUP), (ReplayVerdict{.kind = Verdict::kEntry, .inode = kFile}));
   rules.announce({.kind = Kind::kAttributes, .at = named(Finds::kTruth)});
   EXPECT_EQ(ask(FUSE_LOOKUP).kind, Verdict::kEntry);
+}
+
+TEST_F(ReplayRulesTest, TheOldNameOfADirectoryIsNotDeniedBeforeTheKernelHasMovedIt) {
+  tell(kFile, FileType::kDirectory);
+  inodes.get(kFile)->named({.inode = kFile, .type = FileType::kDirectory, .nlink = 2}, kRootInode, "g");
+  rules.announce({.kind = Kind::kRemoveDirectory, .at = named(Finds::kGhostDirectory)});
+  EXPECT_EQ(ask(FUSE_LOOKUP).error, ENOMEM);
+  EXPECT_EQ(rules.finish(), Outcome::kOvertaken);
+  const ReplayRequest lookup{.opcode = FUSE_LOOKUP, .inode = kRootInode, .name = "f"};
+  EXPECT_EQ(rules.judge(lookup, clock.now() + KernelInode::kTakenWithin), ReplayVerdict());
 }
 
 TEST_F(ReplayRulesTest, TheReplayersHandleIsKnownWithoutItsProcess) {
