@@ -176,7 +176,7 @@ def the_option_says_what_it_needs(cluster):
     os.mkdir(f"{plain}/t")
     os.mkdir(f"{cluster.folder}/ro")
     refused("read-only bind mount", "mount", cluster.masters(), f"{cluster.folder}/ro", "-o", "ro,inotify")
-    mount = Mount(cluster, "watcher", "inotify=all,subdir=/t,norestart")
+    mount = Mount(cluster, "watcher", "inotify=all,subdir=/t,norestart,noadmin")
     wait_for("the warning", lambda: any("cairn changes on" in line for line in mount.events("mount.no_inotify")))
     os.mkdir(f"{plain}/t/u")
     cairn("changes", "on", f"{plain}/t/u")
