@@ -76,7 +76,7 @@ csi_packages=(libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-
 csi_test_packages=("${csi_packages[@]}" python3-grpcio python3-protobuf)
 kubernetes_packages=(
   "${csi_test_packages[@]}" runc containernetworking-plugins dnsmasq-base busybox-static iproute2 curl openssl strace
-  "${package_packages[@]}" podman mmdebstrap acl "$postgresql" python3-yaml
+  "${package_packages[@]}" podman mmdebstrap acl inotify-tools "$postgresql" python3-yaml
 )
 test_packages=(
   "${database_packages[@]}" "${package_packages[@]}" "${portable_packages[@]}" "${csi_test_packages[@]}"

@@ -249,19 +249,43 @@ def servers_return_and_move(lab, cairn):
     writer.survives("certificates are renewed", renew)
 
 
-def an_existing_cluster_and_its_directories(lab, cairn):
-    kubectl("create", "namespace", "second")
-    lab.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "client", "namespace": "second"},
+def release_without_servers(lab, name, *values):
+    """Uses the servers of the release `cairn`."""
+    kubectl("create", "namespace", name)
+    lab.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "client", "namespace": name},
                "data": lab.get("/api/v1/namespaces/cairn/secrets/cairn-client")["data"]})
-    second = Release(lab, "second", "second.cairn.csi", "cluster.masters={cairn-master-1.cairn-master.cairn.svc.cluster.local:9400}",
-                     "cluster.secret=client", "cluster.directory=k8s/second", "storageClass.parameters.goal=2",
-                     "storageClass.parameters.maxFiles=1000000", "mount.cacheDirectory=/var/lib/cache", "mount.options=cache_size=64MiB")
+    return Release(lab, name, f"{name}.cairn.csi", "cluster.masters={cairn-master-1.cairn-master.cairn.svc.cluster.local:9400}",
+                   "cluster.secret=client", f"cluster.directory=k8s/{name}", *values)
+
+
+def an_existing_cluster_and_its_directories(lab, cairn):
+    second = release_without_servers(lab, "second", "storageClass.parameters.goal=2", "storageClass.parameters.maxFiles=1000000",
+                                     "mount.cacheDirectory=/var/lib/cache", "mount.options=cache_size=64MiB")
     os.makedirs(f"{cairn.root_on('node1')}/datasets/images")
     start(lab, second.claim("new"), *second.existing_volume("old", "/datasets"), pod("user", "node2", "new", "old"))
     shell("user", "touch /new/file; test -d /old/images")
     assert os.listdir(f"{cairn.root_on('node1')}/k8s/second/{second.volume_of('new')}/data") == ["file"]
     second.clean_up(empty=False)
     second.uninstall()
+
+
+def pods_get_inotify_events_from_other_nodes(lab, cairn):
+    def write_and_hear(name):
+        shell("writer", f"cd /data; echo 1 > new; mv new {name}")
+        until(f"the event of {name}", lambda: f"MOVED_TO {name}" in kubectl("logs", "watcher"))
+
+    release = release_without_servers(lab, "watching", "storageClass.parameters.changes=1d", "mount.options=inotify")
+    watcher = pod("watcher", "node2", "data", command=["inotifywait", "-m", "/data"], group=500)
+    watcher["spec"]["containers"][0]["volumeMounts"][0]["readOnly"] = True
+    start(lab, release.claim("data"), pod("writer", "node1", "data", group=500), watcher)
+    until("the watch", lambda: "Watches established" in kubectl("logs", "watcher"))
+    write_and_hear("first")
+    release.delete_pods("mount", node="node2")
+    release.wait_until_ready()
+    write_and_hear("second")
+    assert shell("watcher", "ls /data").split() == ["first", "second"]
+    release.clean_up(empty=False)
+    release.uninstall()
 
 
 def acls_apply_on_all_nodes(lab, cairn):
@@ -330,7 +354,8 @@ def install(lab):
 CHECKS = [pods_keep_their_files, sizes_are_exact_and_grow, large_volumes_are_as_quick_as_small_ones, a_snapshot_outlasts_its_volume,
           killed_calls_are_repeated, pods_do_not_start_without_the_mount, a_lost_node_cannot_write,
           volumes_share_a_mount_and_nothing_else, servers_return_and_move, an_existing_cluster_and_its_directories,
-          acls_apply_on_all_nodes, postgresql_moves_to_another_node, fs_group_respects_the_umask, the_manual_works]
+          pods_get_inotify_events_from_other_nodes, acls_apply_on_all_nodes, postgresql_moves_to_another_node,
+          fs_group_respects_the_umask, the_manual_works]
 
 
 def run_checks(checks, *arguments, after=lambda: None):

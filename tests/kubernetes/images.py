@@ -10,7 +10,7 @@ import shutil
 import subprocess
 import tarfile
 
-TOOLS = ("cairn", "steady_writer", "busybox", "setfacl", "getfacl")
+TOOLS = ("cairn", "steady_writer", "busybox", "setfacl", "getfacl", "inotifywait")
 POSTGRESQL = ("initdb", "postgres", "psql", "pgbench")
 SIDECARS = ("provisioner", "resizer", "snapshotter")
 SLEEP = ["sh", "-c", "trap exit TERM; sleep 10d & wait"]
