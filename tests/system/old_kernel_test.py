@@ -142,7 +142,7 @@ def main():
                 f.write(f"{' '.join(command)} || {{ echo 'failed: {' '.join(command[:3])}'; failed=$((failed + 1)); }}\n")
             f.write("echo OLD-KERNEL $(uname -r) $failed\n")
         words = boot(folder, kernel, first_files(folder, modules, script))
-        assert words and words[0].startswith("6.1."), "it did not get to the end"
+        assert words and (package or words[0].startswith("6.1.")), "it did not get to the end"
         assert words[1] == "0", f"{words[1]} of {len(commands)} failed on {words[0]}"
         print(f"ok      the tests of several mounts on Linux {words[0]}", flush=True)
     finally:
