@@ -15,6 +15,12 @@ constexpr Duration kScanPauseMax = std::chrono::seconds(10);
 constexpr Duration kWatchesKnownFor = std::chrono::seconds(10);  // programs also remove watches
 constexpr Duration kReplayFailurePause = std::chrono::seconds(1);
 
+// A burst begins with kBurstChanges within the first time, and lasts while each further step brings as many.
+constexpr size_t kBurstChanges = 32;
+constexpr Duration kBurstShowsWithin = std::chrono::milliseconds(70);
+constexpr Duration kBurstStep = std::chrono::milliseconds(150);
+constexpr Duration kBurstWaitMax = std::chrono::seconds(5);
+
 }  // namespace
 
 EventReplay::EventReplay(World& world, fuse_ops::Mount& mount, KernelChannel& channel, StateMemory& memory,
@@ -52,11 +58,22 @@ Task<void> EventReplay::pause_after(Error error) {
   (void)co_await tasks_.sleep_for(kReplayFailurePause);
 }
 
+// A replay reads its directory's attributes, so the writer loses that directory's lease for seconds.
+Task<void> EventReplay::wait_for_end_of_burst() {
+  const TimePoint end = mount_.clock.now() + kBurstWaitMax;
+  (void)co_await tasks_.sleep_for(kBurstShowsWithin);
+  for (size_t before = 0; queue_.ready() >= before + kBurstChanges && !queue_.is_full() && mount_.clock.now() < end;) {
+    before = queue_.ready();
+    (void)co_await tasks_.sleep_for(kBurstStep);
+  }
+}
+
 Task<void> EventReplay::replay_changes() {
   while (!tasks_.stop_requested()) {
     const ForeignChange* change = queue_.begin_next();
     if (change == nullptr) {
       co_await changed_.wait();
+      if (queue_.ready() > 0) co_await wait_for_end_of_burst();
       continue;
     }
     while (!tasks_.stop_requested()) {

@@ -27,6 +27,7 @@ class EventReplay {
 
  private:
   Task<void> replay_changes();
+  Task<void> wait_for_end_of_burst();
   Task<void> scan_watches();
   Task<Result<std::vector<InodeId>>> find_watched();
   Task<void> pause_after(Error error);

@@ -6,6 +6,8 @@
 namespace cairn {
 namespace {
 
+constexpr size_t kMergedWithin = 1024;  // changes
+
 bool is_same_name(const ForeignChange::Place& one, const ForeignChange::Place& other) {
   return one.directory && one.directory == other.directory && one.name == other.name;
 }
@@ -22,12 +24,13 @@ bool ReplayQueue::is_watched(const ForeignChange& change) const {
   return concerns(change, [this](InodeId inode) { return is_watched(inode); });
 }
 
-// It replaces an equal one that still waits, so that one busy file cannot delay all others.
+// The change replaces an equal one that was added shortly before, so that one busy file cannot delay all others.
 void ReplayQueue::make_ready(ForeignChange change) {
   const auto is_equal = [&change](const ForeignChange& earlier) {
     return earlier.inode == change.inode && earlier.kind == change.kind && is_same_name(earlier.place, change.place);
   };
-  const auto equal = change.kind >= ChangeKind::kWritten ? std::ranges::find_if(ready_, is_equal) : ready_.end();
+  const size_t searched = change.kind >= ChangeKind::kWritten ? std::min(ready_.size(), kMergedWithin) : 0;
+  const auto equal = std::find_if(ready_.end() - static_cast<ptrdiff_t>(searched), ready_.end(), is_equal);
   if (equal != ready_.end()) ready_.erase(equal);
   ready_.push_back(std::move(change));
 }

@@ -36,7 +36,7 @@ struct ForeignChange {
 class ReplayQueue {
  public:
   // Further changes stay in the masters' lists.
-  static constexpr size_t kReadyMax = 4096;
+  static constexpr size_t kReadyMax = 32'768;
   static constexpr size_t kAsideMax = 16'384;
 
   void add(ForeignChange change);
@@ -44,6 +44,7 @@ class ReplayQueue {
   void add_gap() { has_gap_ = true; }
   bool is_full() const { return ready_.size() >= kReadyMax || aside_.size() >= kAsideMax; }
   bool is_busy() const { return current_.has_value(); }
+  size_t ready() const { return ready_.size(); }
   size_t size() const { return ready_.size() + aside_.size() + (current_ ? 1 : 0); }
 
   // The next change, or null. It stays valid, and counts as waiting, until done().
