@@ -229,6 +229,45 @@ TEST_F(Kernels, ALateAnswerToALinkClearsNothing) {
   }
 }
 
+// Likewise for a SETATTR. Found by seed 3111 with --kernel --inotify.
+TEST_F(Kernels, ALateAnswerToAChmodDiscardsNoStore) {
+  SimKernelSettings late = settings();
+  late.late_max = 150ms;
+  late.late_one_in = 2;
+  start({late, settings()});
+  const std::string setattr = "(opcode " + std::to_string(FUSE_SETATTR);
+  for (int i = 0; i < 40; ++i) {
+    const std::string path = "/x" + std::to_string(i);
+    const SimKernel::FilePtr theirs = open(1, path);
+    const SimKernel::FilePtr ours = open(0, path, O_RDWR);
+    const auto changed = begin(0, kernel(0).chmod(path, 0600));
+    const auto asked = [&] { return kernel(0).waiting().contains(setattr); };
+    ASSERT_TRUE(cluster_->simulator().run_until(asked, 2s));
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return !asked(); }, 2s));
+    write(1, theirs, 0, "aaaa");
+    (void)read(0, ours);
+    EXPECT_EQ(0, run(0, kernel(0).store(ours, 0, "bbbb")));
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return changed->has_value(); }, 2s));
+    EXPECT_EQ("bbbb", read(0, ours)) << i;
+  }
+}
+
+TEST_F(Kernels, RepeatedChmodsAndAppendsDelayAStatOnlyBriefly) {
+  start({settings(), settings()});
+  const SimKernel::FilePtr theirs = open(1, "/x");
+  const SimKernel::FilePtr ours = open(0, "/x", O_RDWR);
+  ASSERT_EQ(0, run(0, kernel(0).chmod("/x", 0600)));
+  write(1, theirs, 0, "a");
+  const auto asked = begin(0, kernel(0).fstat(ours));
+  for (uint64_t size = 1; size < 20 && !asked->has_value(); ++size) {
+    ASSERT_EQ(0, run(0, kernel(0).chmod("/x", 0600)));
+    write(1, theirs, size, "a");
+    cluster_->simulator().run_for(50ms);
+  }
+  ASSERT_TRUE(asked->has_value());
+  EXPECT_GE((*asked)->value.size, 1U);
+}
+
 // The recall for the second write makes the kernel ignore the size that it has requested for the read.
 TEST_F(Kernels, AReadSeesAnAppendWhileTheNextOneBegins) {
   SimKernelSettings late = settings();

@@ -124,6 +124,15 @@ std::optional<KernelInode::Link> KernelInode::link_before(uint64_t size) const {
   return another && all_.clock_.now() < link_.until ? std::optional(link_) : std::nullopt;
 }
 
+void KernelInode::setattr_answered(uint64_t size) {
+  setattr_ = {.size = size, .until = all_.clock_.now() + kTakenWithin};
+}
+
+std::optional<KernelInode::Setattr> KernelInode::setattr_before(uint64_t size) const {
+  const bool may_discard = mapping_handles_ > 0 && setattr_.size < size && all_.clock_.now() < setattr_.until;
+  return may_discard ? std::optional(setattr_) : std::nullopt;
+}
+
 // ---------------------------------------------------------------- its owner
 
 void KernelInode::owner_told(Ownership owner) {

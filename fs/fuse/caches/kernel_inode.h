@@ -122,6 +122,16 @@ class KernelInode {
   // The LINK that the kernel must apply before it may receive `size`; none if it may receive `size` now.
   std::optional<Link> link_before(uint64_t size) const;
   void link_applied(const Link& link) { link_ = link_ == link ? Link() : link_; }
+  // The same holds for an answer to SETATTR, after which the kernel discards what mappings have stored past the size.
+  struct Setattr {
+    uint64_t size = 0;
+    TimePoint until{};
+  };
+  void setattr_answered(uint64_t size);
+  // A request that needs the inode's lock has arrived.
+  void setattr_applied() { setattr_ = {}; }
+  // The answer that the kernel must apply before it may receive `size`; none if the file cannot be mapped for writing.
+  std::optional<Setattr> setattr_before(uint64_t size) const;
 
   // If a write with O_DIRECT fails past the kernel's size, the kernel truncates the file to that size: a rollback.
   void used_with_o_direct() { has_o_direct_ = true; }
@@ -311,6 +321,7 @@ class KernelInode {
   TimePoint o_direct_failed_{};
   TimePoint rollback_until_{};
   Link link_;  // the latest one
+  Setattr setattr_;
   std::optional<uint64_t> size_;
   uint64_t size_min_ = UINT64_MAX;  // the kernel's size is at least this; it always applies the first answer
   uint64_t read_end_ = 0;           // the highest end of a READ past `size_min_`

@@ -23,6 +23,8 @@ void give_bytes(Reply& reply, std::string_view value, size_t size) {
 
 // How often to repeat a change because the file's owner has changed meanwhile.
 constexpr int kOwnersMax = 10;
+// A third SETATTR has begun after the GETATTR that waits, so its size is new enough.
+constexpr int kAwaitedSetattrsMax = 2;
 
 // For a removed directory: the last attributes that the kernel received. Otherwise returns `error`.
 // A removed directory still needs attributes for fstat(2), and for each path walk that starts in it ("cd ..").
@@ -55,12 +57,20 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
   if (mount.moves.must_wait(reply.caller())) co_await mount.moves.wait_for_move(reply.caller());
   Result<AttributesView> view = co_await mount.file_system.get_attributes(inode);
   uint64_t end = needs_end ? kFileEnd : 0;  // the size that the kernel must have; later growth does not count
-  while (view) {
+  for (int setattrs = 0; view;) {
     InodeRef known = mount.inodes.get(inode);
+    const std::optional<KernelInode::Setattr> late = known->setattr_before(view->attributes.size);
+    if (late && ++setattrs > kAwaitedSetattrsMax) {
+      view->attributes.size = late->size;
+      view->valid_for = {};
+    }
     const uint64_t size = view->attributes.size;
     end = std::min(end, size);
     if (known->cleared_end() != 0) {
       co_await drop_cleared_page(mount, known);  // a larger size would reveal its zeros
+    } else if (late && size != late->size) {
+      const Result<void> slept = co_await mount.tasks.sleep_until(late->until);
+      if (!slept) break;
     } else if (std::optional<KernelInode::Link> link = known->link_before(size)) {
       co_await mount.notifier.wait_for_link(known, *link);
     } else if (end > 0 && known->may_end_before(end)) {
@@ -81,6 +91,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
 
 Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Changes changes, Caller caller) {
   InodeRef inode = mount.inodes.get(id);
+  inode->setattr_applied();
   if (changes.size && changes.handle != 0 && inode->has_o_direct()) {
     // A rollback would cut off what other mounts have written past the kernel's size. The kernel ignores this error.
     const bool refused = co_await may_be_rollback(mount, inode, reply.caller());
@@ -113,13 +124,20 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
     if (changes.size && view.error().as_errno() == EIO) co_await mount.notifier.forget_pages(id);  // it may be done
     co_return;
   }
-  if (inode->extending()) {
+  // The kernel may have received a newer size meanwhile.
+  const bool would_shrink = !changes.size && inode->may_have_dirty_pages() && inode->size() > view->attributes.size;
+  for (bool is_doubtful = would_shrink || inode->extending(); is_doubtful; is_doubtful = inode->extending()) {
     co_await mount.notifier.sizes().wait(inode);
+    Result<AttributesView> newer = view;
+    if (!changes.size) newer = co_await mount.file_system.get_attributes(id);
+    if (newer) view->attributes.size = newer->attributes.size;
     view->valid_for = {};  // a recall may have passed
   }
   // The kernel truncates no page if it already has this size.
   if (changes.size) inode->tail_cleared(kFileEnd);
   if (changes.size && reply.wanted()) inode->size_told(view->attributes.size);
+  // The kernel ignores other sizes during a truncation, but not during other changes.
+  if (!changes.size) inode->setattr_answered(view->attributes.size);
   // Before Linux 6.15, the kernel uses these attributes even if they were invalidated before it received them.
   if (!mount.channel.checks_setattr()) view->valid_for = {};
   if (mount.answers.attributes(reply, *view)) {

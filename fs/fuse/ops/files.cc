@@ -331,6 +331,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   const uint64_t size = data.size();
   if (!direct) inode->pages_given();
   const bool mapped = how.way == WriteWay::kMapped;
+  if (!mapped) inode->setattr_applied();
   if (!mapped) inode->tail_cleared(offset);
   if (mapped && size % inode->traffic().kernel().page_bytes != 0) inode->tail_cleared(kFileEnd);
   const TimePoint began = mount.clock.now();
@@ -399,6 +400,7 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
     co_return;
   }
   InodeRef inode = mount.inodes.get(id);
+  inode->setattr_applied();
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, id);
   auto wanted = [&reply] { return reply.wanted(); };
   Result<void> dropped = co_await drop_privileges(mount, inode, handle, caller);
@@ -430,6 +432,7 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
 // of the range after the answer.
 Task<void> copy_range(Mount& mount, Reply reply, Copy copy, Caller caller) {
   InodeRef inode = mount.inodes.get(copy.to);
+  inode->setattr_applied();
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, copy.to, 0);  // most copies cannot share
   auto wanted = [&reply] { return reply.wanted(); };
   Result<void> dropped = co_await drop_privileges(mount, inode, copy.to_handle, caller);
