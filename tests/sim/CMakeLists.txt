@@ -16,6 +16,7 @@ cairn_library(random_workload
     faults/passing_trouble.cc
     faults/table_damage.cc
     file_model.cc
+    hidden_names.cc
     kernel_events.cc
     kernel_history.cc
     kernel_locks.cc

@@ -9,6 +9,7 @@
 #include "tests/sim/change_follower.h"
 #include "tests/sim/clone_user.h"
 #include "tests/sim/cold_user.h"
+#include "tests/sim/hidden_names.h"
 #include "tests/sim/random_workload.h"
 #include "tests/sim/tree_writer.h"
 #include "tests/sim/volume_model.h"
@@ -107,7 +108,10 @@ class TreeRun {
   Simulator& simulator() { return cluster_.simulator(); }
   FileSystem& observer() { return *cluster_.file_system(kObserver); }
   bool ok() const { return result_.failure.empty(); }
-  bool is_working() const { return std::ranges::any_of(programs_, &Program::running) || crossings_.is_working(); }
+  bool is_working() const {
+    return std::ranges::any_of(programs_, &Program::running) || crossings_.is_working() ||
+           (hidden_names_ && hidden_names_->is_working());
+  }
   void fail(const std::string& why) {
     if (ok()) result_.failure = why;
   }
@@ -135,8 +139,9 @@ class TreeRun {
     if (set)
       set = co_await change_trees(observer(), top_, SetQuotaOp{.limits = Limits{.hard = {.bytes = kQuotaBytes}}});
     if (!set) co_return set.error();
-    Result<void> followed;
-    if (options_.changes) followed = co_await follower_.start(&cluster_, kObserver, top_);
+    if (!options_.changes) co_return Result<void>();
+    Result<void> followed = co_await follower_.start(&cluster_, kObserver, top_);
+    if (followed) followed = co_await hidden_names_.emplace(random_->next_u64()).start(&cluster_, options_.operations);
     co_return followed;
   }
 
@@ -327,6 +332,7 @@ class TreeRun {
       if (wrong.empty() && copy.path.contains('/'))
         wrong = follower_.compare_snapshot(copy.path.substr(copy.path.rfind('/') + 1), *copy.first_read);
     }
+    if (wrong.empty() && hidden_names_) wrong = hidden_names_->check();
     if (!wrong.empty()) fail("the list of changes: " + wrong);
     co_return Result<void>();
   }
@@ -396,6 +402,7 @@ class TreeRun {
   BorderCrossings crossings_{random_->next_u64(), order_, [this](const std::string& line) { tell(line); },
                              [this](const std::string& why) { fail(why); }};
   ChangeFollower follower_;
+  std::optional<HiddenNames> hidden_names_;
   SimCluster cluster_;  // its tasks use the members above
   std::optional<ColdUser> cold_;
 };
