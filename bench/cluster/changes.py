@@ -28,6 +28,7 @@ from local_cluster import CAIRN, Cluster, wait_for  # noqa: E402
 from support.inotify import Watcher  # noqa: E402
 
 FILES_PER_DIRECTORY = 50
+LEASE_PAUSE = 6  # seconds: a writer gets no lease for a directory in which another mount has just set a watch
 READERS_PER_MOUNT = 250  # further ones would poll
 
 
@@ -108,7 +109,7 @@ def delays(cluster: Cluster) -> None:
 
 
 def events(cluster: Cluster, arguments: argparse.Namespace) -> None:
-    """All files go into one directory, which a mount with -o inotify watches in every other round."""
+    """All files go into one directory, which a mount with -o inotify watches in every other round. Replays count from the first event."""
     writer, watching = cluster.mounts[0], cluster.mount("watching", "inotify")
     took = []
     with Watcher(watching, "t/inbox") as watcher:
@@ -125,9 +126,12 @@ def events(cluster: Cluster, arguments: argparse.Namespace) -> None:
     for number in range(2 * min(arguments.rounds, 3)):
         os.mkdir(f"{writer}/t/flat{number}")
         with Watcher(watching, *([f"t/flat{number}"] if number % 2 else [])) as watcher, ThreadPoolExecutor() as pool:
-            begin = time.monotonic()
+            time.sleep(LEASE_PAUSE)
             unpacking = pool.submit(unpack_seconds, archive, f"{writer}/t/flat{number}")
             closed = 0
+            if number % 2:
+                closed = sum(word == "close_write" for word, _ in watcher.read(60))
+            begin = time.monotonic()
             while number % 2 and closed < arguments.files:
                 heard = watcher.read(60)
                 assert heard, f"only {closed} files were replayed"
