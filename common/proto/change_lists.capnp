@@ -67,6 +67,7 @@ struct ChangeListsRequest {
   user @2 :Trees.User;
   below @3 :Bool;                 # instead, those of the directory and below it; for administrators
   after @4 :UInt64;               # with `below`: the last `next`
+  pathBelow @5 :UInt64 $as("InodeId");  # instead, only the directory's path below this one
 }
 
 struct ChangeListsReply {
@@ -74,6 +75,7 @@ struct ChangeListsReply {
   next @1 :UInt64;                # 0: this is the last page
   olderMounts @2 :List(Data);     # for administrators: some of the mounts that send no Origin, as "host:/mountpoint"
   olderMountCount @3 :UInt32;
+  path @4 :Data;                  # for `pathBelow`, like "a/b/". kNotFound: the directory is not below it
 }
 
 # ---------------------------------------------------------------- reading
@@ -134,6 +136,7 @@ struct ReadChangesRequest {
   groupsUnknown @8 :Bool;         # the user may be in further groups, which could exclude that user
   localUser @9 :Trees.User;       # set by the leader: `user` before an export has mapped it
   hasReadRest @10 :Bool;          # the previous reply had `isRest`, and reached its `end`
+  forAllUsers @11 :Bool;          # root reads for inotify. With --root-squash, it sees what any other user may see
 }
 
 struct ReadChangesReply {

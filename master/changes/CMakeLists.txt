@@ -4,6 +4,7 @@ cairn_library(master_changes
     change_page.cc
     change_readers.cc
     change_view.cc
+    directory_path.cc
     list_status.cc
     read_start.cc
     reader_rights.cc

@@ -17,6 +17,12 @@ bool user_may(const User& user, std::vector<uint32_t> groups, const Attributes& 
   return user.admin || (actor && actor->may(directory, acl, wanted));
 }
 
+// As for a client's other requests, it is enough that any user except root has the right.
+bool anybody_may(const Attributes& directory, const PosixAcl* acl, uint32_t wanted) {
+  const std::optional<Actor> actor = Actor::of({.squash = ExportRule::Squash::kRoot});
+  return actor && actor->may(directory, acl, wanted);
+}
+
 }  // namespace
 
 // Both the mount's kernel and the masters must allow it. A user is worst off in exactly one group that is excluded.
@@ -26,6 +32,7 @@ bool ReaderRights::may(const ChangeRecord::Directory& directory, uint32_t wanted
   const Result<PosixAcl> decoded = directory.acl.empty() ? PosixAcl() : PosixAcl::decode(directory.acl);
   if (!decoded) return is_admin();
   const PosixAcl* acl = directory.acl.empty() ? nullptr : &*decoded;
+  if (request_.for_all_users) return anybody_may(attributes, acl, wanted);
   const User& local = request_.local_user;
   if (!user_may(request_.user, request_.user.groups, attributes, acl, wanted) ||
       !user_may(local, local.groups, attributes, acl, wanted))
@@ -45,8 +52,12 @@ bool ReaderRights::may_list(const ChangeRecord::Directory& directory) const {
   return may(directory, kMayRead) && may_pass(directory);
 }
 
+bool ReaderRights::owns(const ChangeRecord::Directory& directory) const {
+  return request_.for_all_users ? directory.uid != 0 : directory.uid == request_.user.uid;
+}
+
 bool ReaderRights::is_author(uint32_t uid) const {
-  return uid != kUnknownUser && uid == request_.local_user.uid;
+  return uid != kUnknownUser && (request_.for_all_users || uid == request_.local_user.uid);
 }
 
 }  // namespace cairn

@@ -15,7 +15,7 @@ class ReaderRights {
   bool is_admin() const { return request_.user.admin; }
   bool may_pass(const ChangeRecord::Directory& directory) const;
   bool may_list(const ChangeRecord::Directory& directory) const;
-  bool owns(const ChangeRecord::Directory& directory) const { return directory.uid == request_.user.uid; }
+  bool owns(const ChangeRecord::Directory& directory) const;
   // Mounts report authors as their own machine numbers them.
   bool is_author(uint32_t uid) const;
 

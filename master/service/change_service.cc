@@ -3,9 +3,20 @@
 #include <utility>
 #include <variant>
 
+#include "master/changes/directory_path.h"
 #include "master/changes/list_status.h"
 
 namespace cairn {
+namespace {
+
+void map_reader(const ClientRights::ClientRef& client, ReadChangesRequest& request) {
+  request.local_user = request.user;
+  const std::optional<ActsAs> as = client ? ClientRights::acts_as(*client) : std::nullopt;
+  request.for_all_users = request.for_all_users && request.user.admin && as && as->squash == ExportRule::Squash::kRoot;
+  if (client) ClientRights::limit(*client, request.user);
+}
+
+}  // namespace
 
 void ChangeService::complete(MutateRequest& request, const RpcConnection& connection) const {
   const bool has_lists = core_.machine().counters().trees.change_lists > 0;
@@ -15,6 +26,15 @@ void ChangeService::complete(MutateRequest& request, const RpcConnection& connec
 
 Task<Result<ChangeListsReply>> ChangeService::describe(ChangeListsRequest request, const RpcConnection& connection) {
   const ClientRights::ClientRef client = rights_.restricted(connection);
+  if (request.path_below) {
+    ReadChangesRequest reader{.user = request.user, .for_all_users = true};
+    map_reader(client, reader);
+    return core_.read([request, reader](Machine& machine, ReadMode mode) {
+      return machine.read(mode, [&](const RecordReader& records) {
+        return find_directory_path(records, request, ReaderRights(reader));
+      });
+    });
+  }
   if (client) ClientRights::limit(*client, request.user);
   return describe_change_lists(&core_, client ? nullptr : &sessions_, std::move(request));
 }
@@ -22,8 +42,7 @@ Task<Result<ChangeListsReply>> ChangeService::describe(ChangeListsRequest reques
 // The exports may change while the reader waits. It then repeats its request.
 Task<Result<ReadChangesReply>> ChangeService::read(ReadChangesRequest request, RpcRequest rpc) {
   const ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
-  request.local_user = request.user;
-  if (client) ClientRights::limit(*client, request.user);
+  map_reader(client, request);
   if (request.user.uid == kUnknownUser && !request.user.admin)
     co_return Error(ErrorCode::kPermission, "this client's exports map you to different users: use another client");
   ExportedTops exports = client ? ExportedTops(ClientRights::exported(*client)) : std::nullopt;

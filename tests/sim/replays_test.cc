@@ -62,6 +62,29 @@ TEST_F(Replays, HideNoRemovedDirectoryAboveALiveOne) {
   EXPECT_EQ(1, std::ranges::count(replayed(), Kind::kRemoveDirectory));
 }
 
+TEST_F(Replays, LeaveNoGhostInTheKernel) {
+  write_file("/d/f");
+  ASSERT_FALSE(replayed().empty());
+  EXPECT_EQ(run(1, kernel(1).stat("/d/f")).value.size, 4U);
+}
+
+TEST_F(Replays, LeaveNoOldModeInTheKernel) {
+  ASSERT_EQ(0, run(0, kernel(0).chmod("/d", 0700)));
+  write_file("/d/f");
+  ASSERT_FALSE(replayed().empty());
+  EXPECT_EQ(run(1, kernel(1).stat("/d")).value.mode & 0777, 0700U);
+}
+
+TEST_F(Replays, WaitForTheEndOfABurst) {
+  constexpr int kBurstLength = 1500;
+  for (int number = 0; number < kBurstLength; ++number) {
+    ASSERT_EQ(0, run(0, kernel(0).mkdir("/d/" + std::to_string(number))));
+    cluster_->simulator().run_for(500us);
+  }
+  EXPECT_EQ(kernel(1).take_replayed(), Kinds());
+  EXPECT_EQ(replayed().size(), kBurstLength);
+}
+
 TEST_F(Replays, SkipOwnChangesAndThoseThatNobodyWatches) {
   ASSERT_EQ(0, run(1, kernel(1).mkdir("/d/own")));
   write_file("/d/own/f");

@@ -171,6 +171,38 @@ def a_list_that_returns_repeats_no_events(cluster):
         assert ("create", "old") not in events_until_marker(cluster, mount, watcher, f"{writer}/t")
 
 
+def drop_names(path):
+    """As memory pressure does, but only for this mount: fspick and FSCONFIG_CMD_RECONFIGURE."""
+    libc = ctypes.CDLL(None)
+    picked = libc.syscall(433, AT_FDCWD, os.fsencode(path), 1)
+    assert picked >= 0 and libc.syscall(431, picked, 7, None, None, 0) == 0
+    os.close(picked)
+
+
+def a_watch_needs_no_cached_parents_and_no_rights_of_root(cluster):
+    writer, mount = start_pair(cluster)
+    os.makedirs(f"{writer}/a/b/c")
+    with Watcher(mount.path, "a/b/c") as watcher:
+        os.mkdir(f"{writer}/a/b/c/first")
+        watcher.until(("create", "a/b/c/first"), PATIENCE)
+        wait_for("the replays", lambda: cluster.metrics(mount.path)["cairn_mount_replays_waiting"] == 0)
+        drop_names(mount.path)
+        os.mkdir(f"{writer}/a/b/c/second")
+        os.rename(f"{writer}/a", f"{writer}/z")
+        watcher.until(("create", "a/b/c/second"), PATIENCE)
+        drop_names(mount.path)
+        for state in ("off", "on"):
+            cairn("changes", state, writer)
+        watcher.until(("attrib", "[a/b/c]"), PATIENCE)
+
+        os.chown(f"{writer}/z/b/c", 1000, 1000)
+        os.chmod(f"{writer}/z/b/c", 0o700)
+        cairn("export", "add", "/", "--client", "*", "--root-squash", "--master", cluster.masters())
+        run(["setpriv", "--reuid=1000", "--regid=1000", "--clear-groups", "mkdir", "private"], cwd=f"{writer}/z/b/c")
+        watcher.until(("create", "a/b/c/private"), PATIENCE)
+    assert "private" not in attempt("watch", mount.path, "--since", "1d", "--once").stdout
+
+
 def the_option_says_what_it_needs(cluster):
     plain, = start(cluster)
     os.mkdir(f"{plain}/t")
@@ -201,4 +233,5 @@ def the_option_says_what_it_needs(cluster):
 
 if __name__ == "__main__":
     main([events_are_those_of_local_changes, programs_keep_their_names_and_mounts, no_replay_reaches_the_tree_through_kills_and_remounts,
-          a_list_that_returns_repeats_no_events, the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)
+          a_list_that_returns_repeats_no_events, a_watch_needs_no_cached_parents_and_no_rights_of_root, the_option_says_what_it_needs],
+         masters=3 if "CAIRN_KILLS" in os.environ else 1)

@@ -14,10 +14,10 @@ Task<Result<std::string>> ask_for_user(Client& client, InodeId directory, User u
   if (!request) co_return request.error();
   request->directory = directory;
   // In spite of `noadmin`, administrators may list claims, because they may change them. They may also find the lists
-  // of changes below a directory, because `-o inotify` needs them.
+  // of changes below a directory, and paths, because `-o inotify` needs them.
   bool is_exempt = false;
   if constexpr (std::is_same_v<Request, TreeInfoRequest>) is_exempt = request->claims && !request->subtrees;
-  if constexpr (std::is_same_v<Request, ChangeListsRequest>) is_exempt = request->below;
+  if constexpr (std::is_same_v<Request, ChangeListsRequest>) is_exempt = request->below || request->path_below;
   user.admin = user.admin && (is_exempt || !client.options.no_admin);
   if constexpr (requires { request->user; }) request->user = std::move(user);
   // The answer must include what programs on this mount have just done.

@@ -48,11 +48,19 @@ Result<std::string> describe_reader(Mount& mount, int thread, const std::string&
   Result<ReadChangesRequest> request = decode<ReadChangesRequest>(message);
   if (!request) return request.error();
   const std::optional<CallerInfo::Identity> who = mount.callers.identity(thread);
+  request->for_all_users = false;
   request->groups_unknown =
       !who || own_users().outside(who->uid) != user.uid || own_groups().outside(who->gid) != user.gid;
   user.admin = user.admin || (!request->groups_unknown && (mount.callers.has_capability(thread, CAP_DAC_OVERRIDE) ||
                                                            mount.callers.has_capability(thread, CAP_DAC_READ_SEARCH)));
   return encode(*request);
+}
+
+// A path may begin above the caller's root.
+bool asks_for_path(uint16_t method, const std::string& message) {
+  if (method != Method<ChangeListsRequest>::kId) return false;
+  const Result<ChangeListsRequest> request = decode<ChangeListsRequest>(message);
+  return request && request->path_below;
 }
 
 // The directories that a request changes.
@@ -93,6 +101,7 @@ Task<Result<std::string>> run_command(Mount& mount, InodeId directory, Caller ca
     Result<void> allowed = co_await check_descriptors(mount, static_cast<int>(caller.pid), std::move(changed));
     if (!allowed) co_return allowed.error();
   }
+  if (asks_for_path(method, message)) co_return Error(ErrorCode::kPermission, "only the mount may ask for paths");
   if (method == Method<ReadChangesRequest>::kId) {
     Result<std::string> described = describe_reader(mount, static_cast<int>(caller.pid), message, user);
     if (!described) co_return described;

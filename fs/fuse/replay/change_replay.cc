@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "fs/client/data/temporary_errors.h"
 #include "fs/fuse/replay/ghosts.h"
+#include "fs/fuse/replay/list_request.h"
 
 namespace cairn {
 namespace {
@@ -22,10 +23,6 @@ constexpr Duration kOwnChangeCountsFor = std::chrono::minutes(2);
 constexpr Duration kModifyPause = std::chrono::milliseconds(200);
 // A rename makes the kernel fail a program's lookup of a moved directory. The kernel tries only once more.
 constexpr Duration kSecondLookupWithin = std::chrono::milliseconds(100);
-
-std::string whole_path(const ForeignChange::Place& place) {
-  return place.name.empty() ? std::string() : place.path + '/' + place.name;
-}
 
 Finds ghost_kind(bool is_directory) {
   return is_directory ? Finds::kGhostDirectory : Finds::kGhostFile;
@@ -60,6 +57,17 @@ std::optional<std::string> ChangeReplay::kernels_path(InodeId directory) const {
   return '.' + path;
 }
 
+// Returns an empty path if the directory cannot be reached. A watch keeps its own inode in the kernel, but not the
+// directories above it. The masters then know the way.
+Task<Result<std::string>> ChangeReplay::path_of(InodeId directory) {
+  if (directory == kGhostHome) co_return "./" + ghost_home_name();
+  if (std::optional<std::string> known = kernels_path(directory)) co_return std::move(*known);
+  const Result<ChangeListsReply> found =
+      co_await ask_as_mount(&mount_, directory, ChangeListsRequest{.path_below = mount_.inodes.root().id()});
+  if (!found && is_masters_trouble(found.code())) co_return found.error();
+  co_return found ? "./" + found->path : std::string();
+}
+
 // A lookup takes the directory's lease from its writer. So this asks only if programs here may know the name.
 Task<Result<ChangeReplay::Sight>> ChangeReplay::look_at(const ForeignChange::Place* place, InodeId inode) {
   const KernelInode* directory = kernel_inode(place->directory);
@@ -75,7 +83,6 @@ Task<Result<ChangeReplay::Sight>> ChangeReplay::look_at(const ForeignChange::Pla
                        .outdated = had != nullptr ? had->id() : InodeId(),
                        .outdated_lookups = had != nullptr ? had->lookups() : 0,
                        .own_changes = rules_.own_changes()},
-              .path = kernels_path(place->directory).value_or(place->path),
               .is_changed_here = changed && mount_.clock.now() < *changed + kOwnChangeCountsFor};
   if (had == nullptr && kernel_inode(inode) == nullptr && !sight.is_changed_here && !taken_over_) co_return sight;
   const Result<Entry> entry = co_await mount_.file_system.lookup(place->directory, place->name);
@@ -111,18 +118,23 @@ Task<Result<bool>> ChangeReplay::has_live_directory(InodeId top) {
   co_return false;
 }
 
-ChangeReplay::Sight ChangeReplay::in_ghost_home(InodeId inode) const {
-  return {.name = {.directory = kGhostHome, .name = "x", .inode = inode, .own_changes = UINT64_MAX},
-          .path = "./" + ghost_home_name()};
+ChangeReplay::Sight ChangeReplay::in_ghost_home(InodeId inode) {
+  return {.name = {.directory = kGhostHome, .name = "x", .inode = inode, .own_changes = UINT64_MAX}};
 }
 
 // ---------------------------------------------------------------- single calls
 
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::call(Kind kind, Sight at, Sight to) {
+  Result<std::string> at_path = co_await path_of(at.name.directory ? at.name.directory : at.name.inode);
+  if (!at_path) co_return at_path.error();
+  Result<std::string> to_path = std::string();
+  if (kind == Kind::kMove) to_path = co_await path_of(to.name.directory);
+  if (!to_path) co_return to_path.error();
+  if (at_path->empty() || (kind == Kind::kMove && to_path->empty())) co_return Outcome::kFailed;
   if (const TimePoint free = mount_.moves.last_move() + kSecondLookupWithin;
       kind == Kind::kMove && mount_.clock.now() < free)
     (void)co_await tasks_.sleep_until(free);
-  ReplayCall order{.kind = kind, .at = {std::move(at.path), at.name.name}, .to = {std::move(to.path), to.name.name}};
+  ReplayCall order{.kind = kind, .at = {std::move(*at_path), at.name.name}, .to = {std::move(*to_path), to.name.name}};
   rules_.announce({.kind = kind, .at = std::move(at.name), .to = std::move(to.name)});
   const Result<void> made = co_await replayer_.call(std::move(order));
   const Outcome outcome = rules_.finish();
@@ -138,19 +150,17 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::raise_attributes(Sight at) {
 
 // Raises IN_ATTRIB for the watchers of the inode itself, and IN_DELETE_SELF if it is gone. A file gets a name in the
 // ghosts' directory for that. So does a directory that is gone, if the kernel has no name for it. The kernel would take
-// a real inode that it has unlinked for dead. `path`: where a directory may be, if the kernel does not know.
-Task<Result<ChangeReplay::Outcome>> ChangeReplay::tell_inode(InodeId inode, std::string path) {
+// a real inode that it has unlinked for dead.
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::tell_inode(InodeId inode) {
   const KernelInode* known = kernel_inode(inode);
   if (known == nullptr) co_return Outcome::kRaised;
   const bool is_directory = known->is_directory();
   const bool is_nameless = kernel_inode(known->parent()) == nullptr;
-  const std::optional<std::string> kernels = is_directory ? kernels_path(inode) : std::nullopt;
   const Result<AttributesView> view = co_await mount_.file_system.get_attributes(inode);
   if (!view && is_masters_trouble(view.code())) co_return view.error();
   const bool is_gone = view.failed_with(ErrorCode::kStale);
   Sight at = in_ghost_home(inode).finding(Finds::kInode);
-  if (is_directory && !(is_gone && is_nameless)) at = {.name = {.inode = inode}, .path = kernels.value_or(path)};
-  if (at.path.empty()) co_return Outcome::kFailed;
+  if (is_directory && !(is_gone && is_nameless)) at = {.name = {.inode = inode}};
   const Result<Outcome> outcome =
       co_await call(is_gone && !is_directory ? Kind::kRemoveFile : Kind::kAttributes, std::move(at));
   co_return outcome;
@@ -227,7 +237,7 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::move(const ForeignChange* chan
   if (*outcome == Outcome::kPinned && is_real) from->keeps_inode = true;
   if (*outcome >= Outcome::kPinned) outcome = co_await move_in_halves(*from, *to, is_directory);
   if (!outcome || *outcome == Outcome::kOvertaken) co_return outcome;
-  const Result<Outcome> told = co_await tell_inode(change->inode, whole_path(change->place));
+  const Result<Outcome> told = co_await tell_inode(change->inode);
   co_return told ? outcome : told;
 }
 
@@ -309,21 +319,21 @@ Task<Result<void>> ChangeReplay::replay(const ForeignChange* change) {
   Result<Outcome> outcome = co_await tell_inode(change->replaced);
   if (outcome && (!has_name || change->kind == ChangeKind::kRemoved || change->with_content))
     outcome = co_await tell_inode(change->inode);
-  if (outcome && !has_name) outcome = co_await tell_inode(change->place.directory, change->place.path);
+  if (outcome && !has_name) outcome = co_await tell_inode(change->place.directory);
   for (int attempt = 0; outcome && has_name && attempt < kReplayAttempts; ++attempt) {
     outcome = co_await replay_once(change);
     if (outcome && *outcome == Outcome::kRaised) co_return Result<void>();
     if (outcome && *outcome != Outcome::kOvertaken) break;
   }
   // As when the mount's user may not write there. Most watchers then read the directory again.
-  if (outcome && has_name) outcome = co_await tell_inode(change->place.directory, change->place.path);
+  if (outcome && has_name) outcome = co_await tell_inode(change->place.directory);
   if (outcome && has_name && *outcome != Outcome::kRaised &&
       std::exchange(unreached_, change->place.directory) != change->place.directory) {
-    log_warning("mount.inotify_gap", "path={} reason={}", quoted(change->place.path),
+    log_warning("mount.inotify_gap", "inode={} reason={}", to_string(change->place.directory),
                 quoted("this directory could not be reached, so an event is missing"));
   }
   if (outcome && change->from.directory != change->place.directory)
-    outcome = co_await tell_inode(change->from.directory, change->from.path);
+    outcome = co_await tell_inode(change->from.directory);
   if (!outcome) co_return outcome.error();
   co_return Result<void>();
 }

@@ -30,7 +30,6 @@ class ChangeReplay {
   using Kind = ReplayCall::Kind;
   struct Sight {
     ReplayName name;
-    std::string path;                 // of its directory
     std::optional<Attributes> truth;  // no value: the masters were not asked; inode 0: no such name
     bool is_live = false;             // the kernel has the true inode under this name
     bool keeps_inode = false;         // the kernel has a directory here or below that lives on, and may carry mounts
@@ -43,14 +42,15 @@ class ChangeReplay {
 
   KernelInode* kernel_inode(InodeId inode) const;
   std::optional<std::string> kernels_path(InodeId directory) const;
+  Task<Result<std::string>> path_of(InodeId directory);
   Task<Result<Sight>> look_at(const ForeignChange::Place* place, InodeId inode);
   Task<Result<bool>> has_live_directory(InodeId top);
-  Sight in_ghost_home(InodeId inode) const;
+  static Sight in_ghost_home(InodeId inode);
 
   Task<Result<Outcome>> call(Kind kind, Sight at, Sight to);
   Task<Result<Outcome>> call(Kind kind, Sight at) { return call(kind, std::move(at), Sight()); }
   Task<Result<Outcome>> raise_attributes(Sight at);
-  Task<Result<Outcome>> tell_inode(InodeId inode, std::string path = {});
+  Task<Result<Outcome>> tell_inode(InodeId inode);
   Task<Result<Outcome>> replay_once(const ForeignChange* change);
   Task<Result<Outcome>> create_or_remove(const ForeignChange* change);
   Task<Result<Outcome>> leave(Sight from, bool is_directory, bool moves);

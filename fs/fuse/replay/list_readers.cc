@@ -2,12 +2,10 @@
 
 #include <algorithm>
 #include <set>
-#include <unistd.h>
 #include <utility>
 
 #include "common/base/log.h"
-#include "common/proto/codec.h"
-#include "fs/fuse/callers/own_users.h"
+#include "fs/fuse/replay/list_request.h"
 
 namespace cairn {
 namespace {
@@ -22,12 +20,13 @@ constexpr uint32_t kListWaitMs = 5000;
 // A list that appears with fewer records has just begun. A longer one was moved here, and its history is not news.
 constexpr uint64_t kNewListRecordsMax = 1000;
 
-ForeignChange::Place place_of(InodeId directory, const std::string& top, const std::string& path, bool has_name) {
-  if (!directory) return {};
-  const std::string whole = top + '/' + path;
-  if (!has_name) return {.directory = directory, .path = whole, .name = {}};
-  const size_t slash = whole.rfind('/');
-  return {.directory = directory, .path = whole.substr(0, slash), .name = whole.substr(slash + 1)};
+ForeignChange::Place place_of(InodeId directory, const std::string& path, bool has_name) {
+  if (!directory || !has_name) return {.directory = directory, .name = {}};
+  return {.directory = directory, .name = path.substr(path.rfind('/') + 1)};
+}
+
+bool is_refusal(ErrorCode code) {
+  return code == ErrorCode::kPermission || code == ErrorCode::kAccess;
 }
 
 bool is_below_any(std::string path, const std::set<std::string>& tops) {
@@ -56,15 +55,6 @@ ListReaders::ListReaders(fuse_ops::Mount& mount, ReplayQueue& queue, Condition& 
   }
 }
 
-template <class Request>
-Task<Result<typename Method<Request>::Reply>> ListReaders::ask(InodeId directory, Request request) {
-  User user{.uid = own_users().outside(::geteuid()), .gid = own_groups().outside(::getegid()), .admin = true};
-  const Result<std::string> answer =
-      co_await mount_.file_system.command(directory, std::move(user), Method<Request>::kId, encode(request), 0);
-  if (!answer) co_return answer.error();
-  co_return decode<typename Method<Request>::Reply>(*answer);
-}
-
 void ListReaders::complain(const std::string& reason) {
   if (std::exchange(complaint_, reason) != reason && !reason.empty() && !tasks_.stop_requested())
     log_warning("mount.no_inotify", "reason={}", quoted(reason));
@@ -74,9 +64,8 @@ void ListReaders::complain(const std::string& reason) {
 
 Task<Result<std::vector<ChangeListInfo>>> ListReaders::lists_in_mount() {
   const InodeId root = mount_.inodes.root().id();
-  Result<ChangeListsReply> page = co_await ask(root, ChangeListsRequest{});
-  if (!page && !page.failed_with(ErrorCode::kPermission) && !page.failed_with(ErrorCode::kAccess))
-    co_return page.error();
+  Result<ChangeListsReply> page = co_await ask_as_mount(&mount_, root, ChangeListsRequest{});
+  if (!page && !is_refusal(page.code())) co_return page.error();
   std::vector<ChangeListInfo> found;
   if (page && !page->lists.empty()) {
     // A list that is off counts, too. Otherwise it would look new when it is turned on again.
@@ -88,7 +77,7 @@ Task<Result<std::vector<ChangeListInfo>>> ListReaders::lists_in_mount() {
   uint64_t after = 0;
   for (int pages = 0; pages == 0 || after != 0; ++pages) {
     if (pages > 1) (void)co_await tasks_.sleep_for(kFindListsPause);
-    page = co_await ask(root, ChangeListsRequest{.below = true, .after = after});
+    page = co_await ask_as_mount(&mount_, root, ChangeListsRequest{.below = true, .after = after});
     if (!page) co_return page.error();
     after = page->next;
     for (ChangeListInfo& list : page->lists) {
@@ -132,7 +121,7 @@ Task<void> ListReaders::find_lists() {
   while (!tasks_.stop_requested()) {
     const Result<std::vector<ChangeListInfo>> found = co_await lists_in_mount();
     if (found) take_lists(*found);
-    if (found.failed_with(ErrorCode::kPermission) || found.failed_with(ErrorCode::kAccess))
+    if (!found && is_refusal(found.code()))
       complain("this client's exports hide the lists of changes below its root: mount the directory of a list");
     if (found.failed_with(ErrorCode::kNotSupported)) complain("the leading master runs an older version than 0.6.0");
     (void)co_await tasks_.sleep_for(kFindListsPause);
@@ -145,15 +134,17 @@ Task<void> ListReaders::read(InodeId top) {
   List& list = lists_.at(top);
   pages_.push_back({.end_serial = 0, .top = top, .next = list.position});
   keep_positions();
-  while (list.is_wanted && !tasks_.stop_requested()) {
+  for (bool was_refused = false; list.is_wanted && !tasks_.stop_requested();) {
     if (queue_.is_full()) {
       co_await changed_.wait();
       continue;
     }
-    const Result<ReadChangesReply> page =
-        co_await ask(top, ReadChangesRequest{.after = list.position, .wait_ms = kListWaitMs});
+    const Result<ReadChangesReply> page = co_await ask_as_mount(
+        &mount_, top, ReadChangesRequest{.after = list.position, .wait_ms = kListWaitMs, .for_all_users = true});
     if (page) take_page(top, *page);
-    if (page.failed_with(ErrorCode::kAccess)) complain(list.path + ": " + page.error().context);
+    if (!page && is_refusal(page.code()) && !was_refused)
+      log_warning("mount.no_inotify", "reason={}", quoted(list.path + ": " + page.error().context));
+    was_refused = !page && (was_refused || is_refusal(page.code()));
     if (!page || page->next.record >= page->end) (void)co_await tasks_.sleep_for(page ? kPagePause : kReadAgainPause);
   }
   list.has_reader = false;
@@ -175,8 +166,8 @@ void ListReaders::take_page(InodeId top, const ReadChangesReply& page) {
                 .with_content = change.with_content,
                 .inode = change.inode,
                 .replaced = change.replaced,
-                .place = place_of(change.directory, list.path, change.path, !change.name_unknown),
-                .from = place_of(change.from_directory, list.path, change.from, true)});
+                .place = place_of(change.directory, change.path, !change.name_unknown),
+                .from = place_of(change.from_directory, change.from, true)});
   }
   list.position = page.next;
   if (pages_.size() < kPagesMax) pages_.push_back({.end_serial = queue_.next_serial(), .top = top, .next = page.next});

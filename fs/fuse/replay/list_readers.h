@@ -41,8 +41,6 @@ class ListReaders {
     ChangePosition next;
   };
 
-  template <class Request>
-  Task<Result<typename Method<Request>::Reply>> ask(InodeId directory, Request request);
   // Their paths begin at the mount's root.
   Task<Result<std::vector<ChangeListInfo>>> lists_in_mount();
   void take_lists(const std::vector<ChangeListInfo>& found);

@@ -20,7 +20,6 @@ namespace cairn {
 struct ForeignChange {
   struct Place {
     InodeId directory;  // 0: none
-    std::string path;   // of the directory at that time, from the mount's root
     std::string name;   // empty: unknown
   };
   ChangeKind kind = ChangeKind::kAttributes;

@@ -1,5 +1,6 @@
 // Which changes an ordinary user and a restricted client see. The fixture's files belong to kOwner.
 #include "common/base/random.h"
+#include "master/changes/directory_path.h"
 #include "tests/support/listed_tree.h"
 #include "tests/unit/master/changes/changes_fixture.h"
 
@@ -70,6 +71,30 @@ TEST_F(ChangeViews, HideWhatTheMountsKernelMayRefuse) {
   EXPECT_THAT(lines(stranger), ElementsAre("created private +", "created private/f"));
   EXPECT_THAT(lines(in_any_group), IsEmpty());
   EXPECT_THAT(lines(mapped), IsEmpty());
+}
+
+TEST_F(ChangeViews, ShowASquashedMountWhatAnyUserExceptRootMaySee) {
+  const InodeId roots = directory(d, "roots");
+  ASSERT_TRUE(mutate(SetAttributesOp{.inode = roots, .mode = 0700, .uid = 0, .gid = 0}));
+  ReadChangesRequest mount = reader_of(d, kStranger);
+  mount.for_all_users = true;
+  file(secret, "f");
+  file(roots, "g");
+  EXPECT_THAT(lines(mount), ElementsAre("created private/f"));
+}
+
+TEST_F(ChangeViews, TellAPathOnlyToAReaderWhoMayListItsNames) {
+  const auto path_for = [this](const ReadChangesRequest& user, InodeId directory, InodeId top) {
+    const Result<ChangeListsReply> found = machine().read(ReadMode::kMayBlock, [&](const RecordReader& records) {
+      return find_directory_path(records, {.directory = directory, .path_below = top}, ReaderRights(user));
+    });
+    return found ? found->path : "none";
+  };
+  const InodeId inner = directory(secret, "inner");
+  EXPECT_EQ(path_for(reader_of(d, kOwner), inner, d), "private/inner/");
+  EXPECT_EQ(path_for(stranger, inner, d), "none");
+  EXPECT_EQ(path_for(stranger, secret, d), "private/");
+  EXPECT_EQ(path_for(reader_of(d), secret, inner), "none");
 }
 
 TEST_F(ChangeViews, DoNotPublishThePastOfAMovedDirectory) {

@@ -51,7 +51,7 @@ TEST_F(ReplayQueueTest, ChangesInANewDirectoryWaitUntilItsCreationIsReplayed) {
 TEST_F(ReplayQueueTest, NoEarlierChangeOfANameFollowsItsMove) {
   queue.scanned(0, {kInbox});
   add(kStaging, "a");
-  queue.add({.kind = ChangeKind::kMoved, .place = {kInbox, "", "b"}, .from = {kStaging, "", "a"}});
+  queue.add({.kind = ChangeKind::kMoved, .place = {kInbox, "b"}, .from = {kStaging, "a"}});
   EXPECT_EQ(replayed(), "b");
   queue.scanned(0, {kInbox, kStaging});
   EXPECT_EQ(replayed(), "");
