@@ -65,14 +65,20 @@ TEST_F(Replays, HideNoRemovedDirectoryAboveALiveOne) {
 TEST_F(Replays, LeaveNoGhostInTheKernel) {
   write_file("/d/f");
   ASSERT_FALSE(replayed().empty());
-  EXPECT_EQ(run(1, kernel(1).stat("/d/f")).value.size, 4U);
+  const SimKernel::InodePtr found = run(1, kernel(1).hold("/d/f")).value;
+  EXPECT_EQ(run(1, kernel(1).stat_held(found)).value.size, 4U);
 }
 
 TEST_F(Replays, LeaveNoOldModeInTheKernel) {
-  ASSERT_EQ(0, run(0, kernel(0).chmod("/d", 0700)));
-  write_file("/d/f");
+  for (const char* path : {"/above", "/above/watched"})
+    ASSERT_EQ(0, run(0, kernel(0).mkdir(path)));
+  const SimKernel::InodePtr above = run(1, kernel(1).hold("/above")).value;
+  ASSERT_EQ(0, run(1, kernel(1).watch("/above/watched")));
+  replayed();
+  ASSERT_EQ(0, run(0, kernel(0).chmod("/above", 0700)));
+  ASSERT_EQ(0, run(0, kernel(0).mkdir("/above/watched/new")));
   ASSERT_FALSE(replayed().empty());
-  EXPECT_EQ(run(1, kernel(1).stat("/d")).value.mode & 0777, 0700U);
+  EXPECT_EQ(run(1, kernel(1).stat_held(above)).value.mode & 0777, 0700U);
 }
 
 TEST_F(Replays, WaitForTheEndOfABurst) {

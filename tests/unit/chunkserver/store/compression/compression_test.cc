@@ -364,13 +364,16 @@ TEST(CompressionRace, DeletionsDoNotSpoilARewrite) {
   constexpr uint64_t kChunks = 12;
   CompressingStore t;
   t.add_many(kChunks, 256 * kKiB);
-  t.slow_disk = true;
   t.restart(true);
   while (t.files("making") == 0)
     ASSERT_TRUE(t.world->step());
+  t.world->hold_pool("store-compress");
   for (uint64_t id = 1; id <= kChunks; id += 2)
     t.drop(id);
+  t.world->run_for(10s);
   ASSERT_EQ(t.files("making"), 1U);
+  t.world->hold_pool({});
+  t.world->release();
   while (t.files("making") > 0)
     ASSERT_TRUE(t.world->step());
   EXPECT_TRUE(t.disk().exists(t.compressed(1)).value());
