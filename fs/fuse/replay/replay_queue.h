@@ -35,7 +35,7 @@ struct ForeignChange {
 class ReplayQueue {
  public:
   // Further changes stay in the masters' lists.
-  static constexpr size_t kReadyMax = 32'768;
+  static constexpr size_t kReadyMax = 65'536;
   static constexpr size_t kAsideMax = 16'384;
 
   void add(ForeignChange change);
