@@ -60,7 +60,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
   for (int setattrs = 0; view;) {
     InodeRef known = mount.inodes.get(inode);
     const std::optional<KernelInode::Setattr> late = known->setattr_before(view->attributes.size);
-    if (late && ++setattrs > kAwaitedSetattrsMax) {
+    if (late && setattrs == kAwaitedSetattrsMax) {
       view->attributes.size = late->size;
       view->valid_for = {};
     }
@@ -71,6 +71,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
     } else if (late && size != late->size) {
       const Result<void> slept = co_await mount.tasks.sleep_until(late->until);
       if (!slept) break;
+      ++setattrs;
     } else if (std::optional<KernelInode::Link> link = known->link_before(size)) {
       co_await mount.notifier.wait_for_link(known, *link);
     } else if (end > 0 && known->may_end_before(end)) {
