@@ -20,12 +20,14 @@ class TimeModel {
   void forget() { *this = {}; }  // the time of a write may be lost
 
   // Returns what is wrong with these times, or an empty string. `ordered`: all come from one steady clock.
-  std::string see(const Attributes& now, bool ordered) {
+  // `may_be_capped`: a leader whose clock is behind may get a change that a mount has made earlier (seed 77500068).
+  std::string see(const Attributes& now, bool ordered, bool may_be_capped) {
     const TimeModel before = std::exchange(*this, {});
     mtime_ = now.mtime;
     ctime_ = now.ctime;
     if (!before.mtime_) return {};
     const int64_t moved_ns = now.mtime - *before.mtime_;
+    if (may_be_capped && moved_ns < 0) return {};
     if (!before.may_change_ && moved_ns != 0) return fmt::format("mtime moved by {} ns without a write", moved_ns);
     if (!ordered) return {};
     if (moved_ns < (before.written_ ? 1 : 0)) return fmt::format("a change moved mtime by {} ns", moved_ns);

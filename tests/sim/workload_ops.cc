@@ -282,7 +282,8 @@ Task<void> WorkloadRun::on_file(FileSystem& fs, Worker& worker, ObjectPtr object
 // Even after an fsync, the time of a write may be lost with the session. Full disks lose it with the data.
 void WorkloadRun::check_times(const std::string& what, Object& object, const Attributes& attributes) {
   if (rough_ || object.unsure || object.frozen || may_be_full()) return object.times.forget();
-  const std::string wrong = object.times.see(attributes, !group());  // the clocks of several masters differ
+  // The clocks of several masters differ.
+  const std::string wrong = object.times.see(attributes, !group(), group() && options_.names);
   if (!wrong.empty()) fail(what + ": " + wrong);
 }
 
