@@ -252,6 +252,30 @@ TEST_F(Kernels, ALateAnswerToAChmodDiscardsNoStore) {
   }
 }
 
+TEST_F(Kernels, ALateAnswerToAChmodDiscardsNoStoreThroughANewDescriptor) {
+  SimKernelSettings late = settings();
+  late.late_max = 150ms;
+  late.late_one_in = 4;
+  start({late, settings()});
+  const std::string setattr = "(opcode " + std::to_string(FUSE_SETATTR);
+  for (int i = 0; i < 80; ++i) {
+    const std::string path = "/x" + std::to_string(i);
+    const SimKernel::FilePtr theirs = open(1, path);
+    const SimKernel::InodePtr held = run(0, kernel(0).hold(path)).value;
+    const auto changed = begin(0, kernel(0).chmod(path, 0600));
+    const auto asked = [&] { return kernel(0).waiting().contains(setattr); };
+    ASSERT_TRUE(cluster_->simulator().run_until(asked, 2s));
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return !asked(); }, 2s));
+    write(1, theirs, 0, "aaaa");
+    ASSERT_EQ(run(0, kernel(0).stat_held(held)).value.size, 4U);
+    const SimKernel::FilePtr ours = run(0, kernel(0).open_held(held, O_RDWR)).value;
+    ASSERT_EQ(run(0, kernel(0).fstat(ours)).value.size, 4U);
+    EXPECT_EQ(0, run(0, kernel(0).store(ours, 0, "bbbb")));
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return changed->has_value(); }, 2s));
+    EXPECT_EQ("bbbb", read(0, ours)) << i;
+  }
+}
+
 TEST_F(Kernels, RepeatedChmodsAndAppendsDelayAStatOnlyBriefly) {
   start({settings(), settings()});
   const SimKernel::FilePtr theirs = open(1, "/x");

@@ -125,9 +125,8 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
     if (changes.size && view.error().as_errno() == EIO) co_await mount.notifier.forget_pages(id);  // it may be done
     co_return;
   }
-  // The kernel may have received a newer size meanwhile.
-  const bool would_shrink = !changes.size && inode->may_have_dirty_pages() && inode->size() > view->attributes.size;
-  for (bool is_doubtful = would_shrink || inode->extending(); is_doubtful; is_doubtful = inode->extending()) {
+  // The notice that is under way gives the kernel a newer size, which this answer must not undo.
+  while (inode->extending()) {
     co_await mount.notifier.sizes().wait(inode);
     Result<AttributesView> newer = view;
     if (!changes.size) newer = co_await mount.file_system.get_attributes(id);
@@ -137,7 +136,7 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
   // The kernel truncates no page if it already has this size.
   if (changes.size) inode->tail_cleared(kFileEnd);
   if (changes.size && reply.wanted()) inode->size_told(view->attributes.size);
-  // The kernel ignores other sizes during a truncation, but not during other changes.
+  // A truncation is exempt: a program that stores past the new end before the call returns races with itself.
   if (!changes.size) inode->setattr_answered(view->attributes.size);
   // Before Linux 6.15, the kernel uses these attributes even if they were invalidated before it received them.
   if (!mount.channel.checks_setattr()) view->valid_for = {};
