@@ -6,8 +6,6 @@
 namespace cairn {
 namespace {
 
-constexpr size_t kMergedWithin = 1024;  // changes
-
 bool is_same_name(const ForeignChange::Place& one, const ForeignChange::Place& other) {
   return one.directory && one.directory == other.directory && one.name == other.name;
 }
@@ -24,15 +22,21 @@ bool ReplayQueue::is_watched(const ForeignChange& change) const {
   return concerns(change, [this](InodeId inode) { return is_watched(inode); });
 }
 
-// The change replaces an equal one that was added shortly before, so that one busy file cannot delay all others.
+// No value for a change that creates, removes or moves a name.
+std::optional<ReplayQueue::MergeKey> ReplayQueue::merge_key(const ForeignChange& change) {
+  if (change.kind < ChangeKind::kWritten) return std::nullopt;
+  return MergeKey(change.inode, change.kind, change.place.directory, change.place.name);
+}
+
+// Of two equal changes only the later one stays, so that busy files cannot delay all others.
 void ReplayQueue::make_ready(ForeignChange change) {
-  const auto is_equal = [&change](const ForeignChange& earlier) {
-    return earlier.inode == change.inode && earlier.kind == change.kind && is_same_name(earlier.place, change.place);
-  };
-  const size_t searched = change.kind >= ChangeKind::kWritten ? std::min(ready_.size(), kMergedWithin) : 0;
-  const auto equal = std::find_if(ready_.end() - static_cast<ptrdiff_t>(searched), ready_.end(), is_equal);
-  if (equal != ready_.end()) ready_.erase(equal);
-  ready_.push_back(std::move(change));
+  const uint64_t serial = change.serial;
+  if (std::optional<MergeKey> key = merge_key(change)) {
+    uint64_t& latest = mergeable_[std::move(*key)];
+    if (latest > serial) return;
+    ready_.erase(std::exchange(latest, serial));
+  }
+  ready_.emplace(serial, std::move(change));
 }
 
 void ReplayQueue::add(ForeignChange change) {
@@ -55,13 +59,13 @@ void ReplayQueue::add(ForeignChange change) {
 
 const ForeignChange* ReplayQueue::begin_next() {
   if (ready_.empty()) return nullptr;
-  current_ = std::move(ready_.front());
-  ready_.pop_front();
+  current_ = std::move(ready_.extract(ready_.begin()).mapped());
+  if (const std::optional<MergeKey> key = merge_key(*current_)) mergeable_.erase(*key);
   return &*current_;
 }
 
 uint64_t ReplayQueue::decidable_end() const {
-  const uint64_t waiting = ready_.empty() ? next_serial_ : ready_.front().serial;
+  const uint64_t waiting = ready_.empty() ? next_serial_ : ready_.begin()->first;
   return current_ ? std::min(current_->serial, waiting) : waiting;
 }
 
@@ -90,7 +94,6 @@ void ReplayQueue::scanned(uint64_t end, const std::vector<InodeId>& watched) {
       aside_.push_back(std::move(change));
     }
   }
-  std::ranges::sort(ready_, {}, &ForeignChange::serial);
   drop_aside(std::min(end, decidable_end()));
   if (!std::exchange(has_gap_, false)) return;
   for (const InodeId inode : watched)

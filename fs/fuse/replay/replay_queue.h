@@ -8,8 +8,10 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <unordered_set>
 #include <vector>
 
@@ -63,13 +65,17 @@ class ReplayQueue {
   void drop_aside(uint64_t end);
 
  private:
+  using MergeKey = std::tuple<InodeId, ChangeKind, InodeId, std::string>;
+
+  static std::optional<MergeKey> merge_key(const ForeignChange& change);
   static bool concerns(const ForeignChange& change, const std::function<bool(InodeId)>& matches);
   bool is_watched(InodeId inode) const { return watched_.contains(inode); }
   bool is_watched(const ForeignChange& change) const;
   void make_ready(ForeignChange change);
 
-  std::deque<ForeignChange> ready_;  // both by serial
+  std::map<uint64_t, ForeignChange> ready_;  // both by serial
   std::deque<ForeignChange> aside_;
+  std::map<MergeKey, uint64_t> mergeable_;  // serials in ready_
   std::optional<ForeignChange> current_;
   std::unordered_set<InodeId> watched_;
   uint64_t next_serial_ = 1;

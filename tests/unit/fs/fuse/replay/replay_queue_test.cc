@@ -57,6 +57,17 @@ TEST_F(ReplayQueueTest, NoEarlierChangeOfANameFollowsItsMove) {
   EXPECT_EQ(replayed(), "");
 }
 
+TEST_F(ReplayQueueTest, EachOfManyBusyFilesWaitsOnlyOnce) {
+  constexpr size_t kFiles = 2000;
+  queue.scanned(0, {kInbox});
+  for (size_t i = 0; i < 3 * kFiles; ++i)
+    add(kInbox, std::to_string(i % kFiles).c_str(), ChangeKind::kWritten);
+  EXPECT_EQ(queue.ready(), kFiles);
+  EXPECT_TRUE(replayed().starts_with("0123"));
+  add(kInbox, "0", ChangeKind::kWritten);
+  EXPECT_EQ(replayed(), "0");
+}
+
 TEST_F(ReplayQueueTest, AGapReachesEachWatchAndMemoryIsBounded) {
   queue.add_gap();
   queue.scanned(0, {kInbox});
