@@ -9,11 +9,14 @@
 namespace cairn {
 namespace {
 
-void map_reader(const ClientRights::ClientRef& client, ReadChangesRequest& request) {
+Result<void> map_reader(const ClientRights::ClientRef& client, ReadChangesRequest& request) {
   request.local_user = request.user;
   const std::optional<ActsAs> as = client ? ClientRights::acts_as(*client) : std::nullopt;
   request.for_all_users = request.for_all_users && request.user.admin && as && as->squash == ExportRule::Squash::kRoot;
   if (client) ClientRights::limit(*client, request.user);
+  if (request.user.uid == kUnknownUser && !request.user.admin)
+    return Error(ErrorCode::kPermission, "this client's exports map you to different users: use another client");
+  return {};
 }
 
 }  // namespace
@@ -28,9 +31,10 @@ Task<Result<ChangeListsReply>> ChangeService::describe(ChangeListsRequest reques
   const ClientRights::ClientRef client = rights_.restricted(connection);
   if (request.path_below) {
     ReadChangesRequest reader{.user = request.user, .for_all_users = true};
-    map_reader(client, reader);
-    return core_.read([request, reader](Machine& machine, ReadMode mode) {
-      return machine.read(mode, [&](const RecordReader& records) {
+    const Result<void> mapped = map_reader(client, reader);
+    return core_.read([request, reader, mapped](Machine& machine, ReadMode mode) {
+      return machine.read(mode, [&](const RecordReader& records) -> Result<ChangeListsReply> {
+        if (!mapped) return mapped.error();
         return find_directory_path(records, request, ReaderRights(reader));
       });
     });
@@ -42,9 +46,7 @@ Task<Result<ChangeListsReply>> ChangeService::describe(ChangeListsRequest reques
 // The exports may change while the reader waits. It then repeats its request.
 Task<Result<ReadChangesReply>> ChangeService::read(ReadChangesRequest request, RpcRequest rpc) {
   const ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
-  map_reader(client, request);
-  if (request.user.uid == kUnknownUser && !request.user.admin)
-    co_return Error(ErrorCode::kPermission, "this client's exports map you to different users: use another client");
+  if (const Result<void> mapped = map_reader(client, request); !mapped) co_return mapped.error();
   ExportedTops exports = client ? ExportedTops(ClientRights::exported(*client)) : std::nullopt;
   Result<ReadChangesReply> reply = co_await readers_.read(std::move(request), std::move(exports), rpc.deadline);
   if (client != rights_.restricted(*rpc.connection)) co_return Error(ErrorCode::kAgain, "the exports have changed");
