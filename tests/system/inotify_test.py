@@ -2,9 +2,11 @@
 
 import contextlib
 import ctypes
+import fcntl
 import os
 import random
 import signal
+import struct
 import subprocess
 import threading
 
@@ -179,6 +181,19 @@ def drop_names(path):
     os.close(picked)
 
 
+def ask_for_path(directory):
+    """Sends a ChangeListsRequest with `pathBelow` as a command (fs/fuse/tree_ioctl.h). Returns the text of its error."""
+    change_lists, size, root = 38, 16_376, 1
+    message = struct.pack("<II IHH 6Q", 0, 7, 0, 5, 1, 0, 0, 0, 0, root, 0)
+    exchange = bytearray((struct.pack("<HHI", change_lists, 0, len(message)) + message).ljust(size, b"\0"))
+    fd = os.open(directory, os.O_RDONLY)
+    try:
+        fcntl.ioctl(fd, 3 << 30 | size << 16 | ord("C") << 8 | 0xa1, exchange)
+    finally:
+        os.close(fd)
+    return exchange[8:].decode(errors="replace")
+
+
 def a_watch_needs_no_cached_parents_and_no_rights_of_root(cluster):
     writer, mount = start_pair(cluster)
     os.makedirs(f"{writer}/a/b/c")
@@ -195,12 +210,27 @@ def a_watch_needs_no_cached_parents_and_no_rights_of_root(cluster):
             cairn("changes", state, writer)
         watcher.until(("attrib", "[a/b/c]"), PATIENCE)
 
+        os.mkdir(f"{writer}/public")
         os.chown(f"{writer}/z/b/c", 1000, 1000)
         os.chmod(f"{writer}/z/b/c", 0o700)
         cairn("export", "add", "/", "--client", "*", "--root-squash", "--master", cluster.masters())
         run(["setpriv", "--reuid=1000", "--regid=1000", "--clear-groups", "mkdir", "private"], cwd=f"{writer}/z/b/c")
         watcher.until(("create", "a/b/c/private"), PATIENCE)
-    assert "private" not in attempt("watch", mount.path, "--since", "1d", "--once").stdout
+    printed = attempt("watch", mount.path, "--since", "1d", "--once").stdout
+    assert "public" in printed and "private" not in printed, printed
+    assert "only the mount" in ask_for_path(f"{mount.path}/z/b")
+
+
+def moves_keep_their_events_without_cached_parents(cluster):
+    writer, mount = start_pair(cluster)
+    for path in ("a/b/c", "hidden/x", "inbox"):
+        os.makedirs(f"{writer}/{path}")
+    with Watcher(mount.path, ".", "a/b", "a/b/c", "hidden/x", "inbox") as watcher:
+        for change, event in (("mkdir a/b/c/new; mv a/b/c a/b/d", ("moved_to", "a/b/d")), ("mv hidden/x inbox/x", ("moved_to", "inbox/x"))):
+            events_until_marker(cluster, mount, watcher, writer, f"marker-{len(change)}")
+            drop_names(mount.path)
+            run(["sh", "-ec", change], cwd=writer)
+            watcher.until(event, PATIENCE)
 
 
 def the_option_says_what_it_needs(cluster):
@@ -233,5 +263,5 @@ def the_option_says_what_it_needs(cluster):
 
 if __name__ == "__main__":
     main([events_are_those_of_local_changes, programs_keep_their_names_and_mounts, no_replay_reaches_the_tree_through_kills_and_remounts,
-          a_list_that_returns_repeats_no_events, a_watch_needs_no_cached_parents_and_no_rights_of_root, the_option_says_what_it_needs],
-         masters=3 if "CAIRN_KILLS" in os.environ else 1)
+          a_list_that_returns_repeats_no_events, a_watch_needs_no_cached_parents_and_no_rights_of_root, moves_keep_their_events_without_cached_parents,
+          the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)

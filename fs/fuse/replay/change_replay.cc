@@ -23,6 +23,7 @@ constexpr Duration kOwnChangeCountsFor = std::chrono::minutes(2);
 constexpr Duration kModifyPause = std::chrono::milliseconds(200);
 // A rename makes the kernel fail a program's lookup of a moved directory. The kernel tries only once more.
 constexpr Duration kSecondLookupWithin = std::chrono::milliseconds(100);
+constexpr Duration kWarningPause = std::chrono::seconds(10);
 
 Finds ghost_kind(bool is_directory) {
   return is_directory ? Finds::kGhostDirectory : Finds::kGhostFile;
@@ -43,29 +44,40 @@ KernelInode* ChangeReplay::kernel_inode(InodeId inode) const {
   return known != nullptr && known->lookups() > 0 ? known : nullptr;
 }
 
-// No value if the kernel has lost a name on the way.
-std::optional<std::string> ChangeReplay::kernels_path(InodeId directory) const {
-  std::string path;
-  for (InodeId id = directory; id != mount_.inodes.root().id();) {
-    const KernelInode* known = kernel_inode(id);
+// Climbs to the mount's root, or to the first directory whose name the kernel has lost.
+ChangeReplay::KnownPath ChangeReplay::kernels_path(InodeId directory) const {
+  KnownPath path{.top = directory};
+  while (path.top != mount_.inodes.root().id() && path.names.size() <= PATH_MAX) {
+    const KernelInode* known = kernel_inode(path.top);
     const KernelInode* parent = known != nullptr ? kernel_inode(known->parent()) : nullptr;
-    if (parent == nullptr || parent->names().inode_of(known->name()) != id || path.size() > PATH_MAX)
-      return std::nullopt;
-    path.insert(0, '/' + known->name());
-    id = parent->id();
+    if (parent == nullptr || parent->names().inode_of(known->name()) != path.top) break;
+    path.names.insert(0, '/' + known->name());
+    path.top = parent->id();
   }
-  return '.' + path;
+  return path;
 }
 
-// Returns an empty path if the directory cannot be reached. A watch keeps its own inode in the kernel, but not the
-// directories above it. The masters then know the way.
-Task<Result<std::string>> ChangeReplay::path_of(InodeId directory) {
-  if (directory == kGhostHome) co_return "./" + ghost_home_name();
-  if (std::optional<std::string> known = kernels_path(directory)) co_return std::move(*known);
+// No value if the directory cannot be reached. A watch keeps its own inode in the kernel, but not the directories above
+// it. The masters then know the way. They supply only the missing part, because their names may be newer than moves
+// that still wait for their replay.
+Task<Result<std::optional<std::string>>> ChangeReplay::path_of(InodeId directory) {
+  if (directory == kGhostHome) co_return std::optional("./" + ghost_home_name());
+  const InodeId root = mount_.inodes.root().id();
+  const KnownPath known = kernels_path(directory);
+  if (known.top == root) co_return std::optional('.' + known.names);
   const Result<ChangeListsReply> found =
-      co_await ask_as_mount(&mount_, directory, ChangeListsRequest{.path_below = mount_.inodes.root().id()});
-  if (!found && is_masters_trouble(found.code())) co_return found.error();
-  co_return found ? "./" + found->path : std::string();
+      co_await ask_as_mount(&mount_, known.top, ChangeListsRequest{.path_below = root});
+  if (found) co_return std::optional("./" + found->path.substr(0, found->path.rfind('/')) + known.names);
+  if (is_masters_trouble(found.code())) co_return found.error();
+  log_missing_event(directory);
+  co_return std::optional<std::string>();
+}
+
+void ChangeReplay::log_missing_event(InodeId directory) {
+  if (mount_.clock.now() < next_warning_) return;
+  next_warning_ = mount_.clock.now() + kWarningPause;
+  log_warning("mount.inotify_gap", "inode={} reason={}", to_string(directory),
+              quoted("this directory could not be reached, so an event is missing"));
 }
 
 // A lookup takes the directory's lease from its writer. So this asks only if programs here may know the name.
@@ -125,16 +137,16 @@ ChangeReplay::Sight ChangeReplay::in_ghost_home(InodeId inode) {
 // ---------------------------------------------------------------- single calls
 
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::call(Kind kind, Sight at, Sight to) {
-  Result<std::string> at_path = co_await path_of(at.name.directory ? at.name.directory : at.name.inode);
+  Result<std::optional<std::string>> at_path = co_await path_of(at.name.directory ? at.name.directory : at.name.inode);
   if (!at_path) co_return at_path.error();
-  Result<std::string> to_path = std::string();
+  Result<std::optional<std::string>> to_path = std::optional(std::string());
   if (kind == Kind::kMove) to_path = co_await path_of(to.name.directory);
   if (!to_path) co_return to_path.error();
-  if (at_path->empty() || (kind == Kind::kMove && to_path->empty())) co_return Outcome::kFailed;
+  if (!at_path->has_value() || !to_path->has_value()) co_return Outcome::kFailed;
   if (const TimePoint free = mount_.moves.last_move() + kSecondLookupWithin;
       kind == Kind::kMove && mount_.clock.now() < free)
     (void)co_await tasks_.sleep_until(free);
-  ReplayCall order{.kind = kind, .at = {std::move(*at_path), at.name.name}, .to = {std::move(*to_path), to.name.name}};
+  ReplayCall order{.kind = kind, .at = {**at_path, at.name.name}, .to = {**to_path, to.name.name}};
   rules_.announce({.kind = kind, .at = std::move(at.name), .to = std::move(to.name)});
   const Result<void> made = co_await replayer_.call(std::move(order));
   const Outcome outcome = rules_.finish();
@@ -212,8 +224,9 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::move(const ForeignChange* chan
   Result<Sight> from = co_await look_at(&change->from, change->inode);
   if (!from) co_return from.error();
   // A late answer to a program can confirm a name that a replay has just moved. The kernel then has the directory under
-  // another name than this mount believes, perhaps under `from`. A walk to the directory corrects that.
-  if (is_directory && from->name.outdated != change->inode) {
+  // another name than this mount believes, perhaps under `from`. A walk to the directory corrects that. But a walk
+  // along the masters' path would make the new name live before its event.
+  if (is_directory && from->name.outdated != change->inode && kernels_path(change->inode).top != change->inode) {
     const Result<Outcome> walked = co_await tell_inode(change->inode);
     if (!walked || *walked == Outcome::kOvertaken) co_return walked;
   }
@@ -327,11 +340,7 @@ Task<Result<void>> ChangeReplay::replay(const ForeignChange* change) {
   }
   // As when the mount's user may not write there. Most watchers then read the directory again.
   if (outcome && has_name) outcome = co_await tell_inode(change->place.directory);
-  if (outcome && has_name && *outcome != Outcome::kRaised &&
-      std::exchange(unreached_, change->place.directory) != change->place.directory) {
-    log_warning("mount.inotify_gap", "inode={} reason={}", to_string(change->place.directory),
-                quoted("this directory could not be reached, so an event is missing"));
-  }
+  if (outcome && has_name && *outcome != Outcome::kRaised) log_missing_event(change->place.directory);
   if (outcome && change->from.directory != change->place.directory)
     outcome = co_await tell_inode(change->from.directory);
   if (!outcome) co_return outcome.error();

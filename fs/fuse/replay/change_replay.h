@@ -39,10 +39,15 @@ class ChangeReplay {
     bool may_hide() const { return !is_live && !keeps_inode; }
     Sight finding(ReplayName::Finds finds) const;
   };
+  struct KnownPath {
+    InodeId top;
+    std::string names;  // below `top`, like "/a/b"
+  };
 
   KernelInode* kernel_inode(InodeId inode) const;
-  std::optional<std::string> kernels_path(InodeId directory) const;
-  Task<Result<std::string>> path_of(InodeId directory);
+  KnownPath kernels_path(InodeId directory) const;
+  Task<Result<std::optional<std::string>>> path_of(InodeId directory);
+  void log_missing_event(InodeId directory);
   Task<Result<Sight>> look_at(const ForeignChange::Place* place, InodeId inode);
   Task<Result<bool>> has_live_directory(InodeId top);
   static Sight in_ghost_home(InodeId inode);
@@ -65,8 +70,8 @@ class ChangeReplay {
   Replayer& replayer_;
   TaskGroup& tasks_;
   std::optional<TimePoint> taken_over_;
-  InodeId unreached_;  // the last directory whose missing event was logged
-  InodeId modified_;   // the last live file that has got IN_MODIFY, and when
+  TimePoint next_warning_{};
+  InodeId modified_;  // the last live file that has got IN_MODIFY, and when
   TimePoint modified_at_{};
 };
 
