@@ -128,9 +128,12 @@ void KernelInode::setattr_answered(uint64_t size) {
   setattr_ = {.size = size, .until = all_.clock_.now() + kTakenWithin};
 }
 
+std::optional<KernelInode::Setattr> KernelInode::setattr_below(uint64_t size) const {
+  return setattr_.size < size && all_.clock_.now() < setattr_.until ? std::optional(setattr_) : std::nullopt;
+}
+
 std::optional<KernelInode::Setattr> KernelInode::setattr_before(uint64_t size) const {
-  const bool may_discard = mapping_handles_ > 0 && setattr_.size < size && all_.clock_.now() < setattr_.until;
-  return may_discard ? std::optional(setattr_) : std::nullopt;
+  return mapping_handles_ > 0 ? setattr_below(size) : std::nullopt;
 }
 
 // ---------------------------------------------------------------- its owner

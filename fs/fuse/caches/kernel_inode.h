@@ -130,6 +130,8 @@ class KernelInode {
   void setattr_answered(uint64_t size);
   // A request that needs the inode's lock has arrived.
   void setattr_applied() { setattr_ = {}; }
+  // The answer with a smaller size that the kernel may not have applied yet.
+  std::optional<Setattr> setattr_below(uint64_t size) const;
   // The answer that the kernel must apply before it may receive `size`; none if the file cannot be mapped for writing.
   std::optional<Setattr> setattr_before(uint64_t size) const;
 

@@ -137,13 +137,6 @@ Task<void> close_file(Mount& mount, InodeId id, uint64_t handle, int flags) {
   if (inode && may_map(flags)) inode->closed_for_mapping();
 }
 
-// The kernel may have received the file's size already, before the file could be mapped. A late answer to
-// SETATTR would then discard the first stores.
-Task<void> wait_for_setattr(Mount& mount, InodeRef inode, uint64_t size) {
-  if (const std::optional<KernelInode::Setattr> late = inode->setattr_before(size))
-    (void)co_await mount.tasks.sleep_until(late->until);
-}
-
 // For an open that was interrupted. The kernel has not truncated its pages then.
 Task<void> undo_open(Mount& mount, InodeId id, uint64_t handle, int flags) {
   if ((flags & O_TRUNC) != 0) co_await mount.notifier.forget_pages(id);
@@ -248,6 +241,14 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
   InodeRef inode = mount.inodes.get(id);
   if (mount.throttle.is_on() && (flags & O_TRUNC) != 0) co_await mount.throttle.change(&reply, id);
   Result<FileSystem::Opened> opened = co_await open_file(mount, inode, flags, kill_set_id, caller);
+  // The kernel may have this size already, so a late answer to SETATTR could discard the first stores. The file is
+  // closed during the wait, because a successor of this process would never release the handle.
+  const bool keeps_mappable_data = opened && may_map(flags) && (flags & O_TRUNC) == 0;
+  if (const auto late = keeps_mappable_data ? inode->setattr_below(opened->attributes.size) : std::nullopt) {
+    co_await mount.file_system.release(opened->handle);
+    (void)co_await mount.tasks.sleep_until(late->until);
+    opened = co_await open_file(mount, inode, flags, kill_set_id, caller);
+  }
   if (!opened) {
     reply.error(opened.error());
     if ((flags & O_TRUNC) != 0 && opened.error().as_errno() == EIO) co_await mount.notifier.forget_pages(id);
@@ -263,7 +264,6 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
   bool flushes = !busy || mount.file_system.has_locks(id);
   const fuse_file_info file = file_info(opened->handle, *inode, flags, flushes);
   if (may_map(flags)) inode->opened_for_mapping();
-  if (may_map(flags)) co_await wait_for_setattr(mount, inode, opened->attributes.size);
   if ((flags & O_DIRECT) != 0) inode->used_with_o_direct();
   if (!reply.opened(file)) co_await undo_open(mount, id, opened->handle, flags);
 }
