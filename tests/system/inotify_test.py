@@ -223,10 +223,11 @@ def a_watch_needs_no_cached_parents_and_no_rights_of_root(cluster):
 
 def moves_keep_their_events_without_cached_parents(cluster):
     writer, mount = start_pair(cluster)
-    for path in ("a/b/c", "hidden/x", "inbox"):
+    for path in ("a/b/c", "old/parent/x", "inbox"):
         os.makedirs(f"{writer}/{path}")
-    with Watcher(mount.path, ".", "a/b", "a/b/c", "hidden/x", "inbox") as watcher:
-        for change, event in (("mkdir a/b/c/new; mv a/b/c a/b/d", ("moved_to", "a/b/d")), ("mv hidden/x inbox/x", ("moved_to", "inbox/x"))):
+    with Watcher(mount.path, ".", "a/b", "a/b/c", "old/parent", "old/parent/x") as watcher:
+        for change, event in (("mkdir a/b/c/new; mv a/b/c a/b/d", ("moved_to", "a/b/d")),
+                              ("mv old/parent/x inbox; rmdir old/parent; mkdir inbox/x/new", ("create", "old/parent/x/new"))):
             events_until_marker(cluster, mount, watcher, writer, f"marker-{len(change)}")
             drop_names(mount.path)
             run(["sh", "-ec", change], cwd=writer)

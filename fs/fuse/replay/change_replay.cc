@@ -44,10 +44,12 @@ KernelInode* ChangeReplay::kernel_inode(InodeId inode) const {
   return known != nullptr && known->lookups() > 0 ? known : nullptr;
 }
 
-// Climbs to the mount's root, or to the first directory whose name the kernel has lost.
+// Climbs to the mount's root, or to the first directory whose name the kernel has lost. Outdated names can form a
+// cycle.
 ChangeReplay::KnownPath ChangeReplay::kernels_path(InodeId directory) const {
   KnownPath path{.top = directory};
-  while (path.top != mount_.inodes.root().id() && path.names.size() <= PATH_MAX) {
+  while (path.top != mount_.inodes.root().id()) {
+    if (path.names.size() > PATH_MAX) return {.top = directory};
     const KernelInode* known = kernel_inode(path.top);
     const KernelInode* parent = known != nullptr ? kernel_inode(known->parent()) : nullptr;
     if (parent == nullptr || parent->names().inode_of(known->name()) != path.top) break;
@@ -63,10 +65,14 @@ ChangeReplay::KnownPath ChangeReplay::kernels_path(InodeId directory) const {
 Task<Result<std::optional<std::string>>> ChangeReplay::path_of(InodeId directory) {
   if (directory == kGhostHome) co_return std::optional("./" + ghost_home_name());
   const InodeId root = mount_.inodes.root().id();
-  const KnownPath known = kernels_path(directory);
+  KnownPath known = kernels_path(directory);
   if (known.top == root) co_return std::optional('.' + known.names);
-  const Result<ChangeListsReply> found =
-      co_await ask_as_mount(&mount_, known.top, ChangeListsRequest{.path_below = root});
+  const ChangeListsRequest request{.path_below = root};
+  Result<ChangeListsReply> found = co_await ask_as_mount(&mount_, known.top, request);
+  if (!found && !is_masters_trouble(found.code()) && known.top != directory) {
+    known = {.top = directory};  // it may have left a parent that was then removed
+    found = co_await ask_as_mount(&mount_, directory, request);
+  }
   if (found) co_return std::optional("./" + found->path.substr(0, found->path.rfind('/')) + known.names);
   if (is_masters_trouble(found.code())) co_return found.error();
   log_missing_event(directory);
@@ -224,9 +230,8 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::move(const ForeignChange* chan
   Result<Sight> from = co_await look_at(&change->from, change->inode);
   if (!from) co_return from.error();
   // A late answer to a program can confirm a name that a replay has just moved. The kernel then has the directory under
-  // another name than this mount believes, perhaps under `from`. A walk to the directory corrects that. But a walk
-  // along the masters' path would make the new name live before its event.
-  if (is_directory && from->name.outdated != change->inode && kernels_path(change->inode).top != change->inode) {
+  // another name than this mount believes, perhaps under `from`. A walk to the directory corrects that.
+  if (is_directory && from->name.outdated != change->inode) {
     const Result<Outcome> walked = co_await tell_inode(change->inode);
     if (!walked || *walked == Outcome::kOvertaken) co_return walked;
   }
