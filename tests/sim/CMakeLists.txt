@@ -140,6 +140,8 @@ cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LON
 cairn_seeds_test(sim_handed_over_name_seed PROGRAM cairn_sim SEED 50005583 COUNT 1 ARGS --names)
 # Snapshots, clones, trash and quotas.
 cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 30 LONG 70 ARGS --trees)
+# A sync of the whole mount failed because of a closed file that had just been replaced.
+cairn_seeds_test(sim_replaced_file_seed PROGRAM cairn_sim SEED 294 COUNT 1 ARGS --trees)
 # Lists of changes: a reader follows the tree; and the whole list is compared with the tree after all kinds of faults.
 cairn_seeds_test(sim_changes_trees_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --trees --changes)
 cairn_seeds_test(sim_changes_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 60 ARGS --names --changes)

@@ -125,7 +125,8 @@ Task<Outcome> Committer::conclude(Kind kind, Result<void> done, WriteErrors::Mom
   if (outcome.kind == Outcome::Kind::kRefused) sender_.discard();
   // Temporary files, and those that are replaced, are often removed before they are completely written back.
   bool removed = false;
-  if ((broken || outcome.is_loss()) && !open_()) removed = co_await is_removed(until);
+  const bool has_failed = broken || outcome.is_loss() || done.failed_with(ErrorCode::kStale);
+  if (has_failed && !open_()) removed = co_await is_removed(until);
   if (removed) {
     sender_.discard();
     outcome = {};
