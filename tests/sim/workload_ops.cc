@@ -283,7 +283,8 @@ Task<void> WorkloadRun::on_file(FileSystem& fs, Worker& worker, ObjectPtr object
 void WorkloadRun::check_times(const std::string& what, Object& object, const Attributes& attributes) {
   if (rough_ || object.unsure || object.frozen || may_be_full()) return object.times.forget();
   // The clocks of several masters differ.
-  const std::string wrong = object.times.see(attributes, !group(), group() && options_.names);
+  const bool may_be_capped = group() && options_.names && clock_may_have_stepped();
+  const std::string wrong = object.times.see(attributes, !group(), may_be_capped);
   if (!wrong.empty()) fail(what + ": " + wrong);
 }
 

@@ -245,7 +245,17 @@ RunResult WorkloadRun::run() {
   return result_;
 }
 
+uint64_t WorkloadRun::leader_term() {
+  const std::optional<size_t> leader = cluster_.leading_master();
+  return leader ? cluster_.master_server(*leader)->log().term() : 0;
+}
+
+bool WorkloadRun::clock_may_have_stepped() {
+  return leader_term() != first_term_ || faults_.outages().counts().contains(kWall);
+}
+
 void WorkloadRun::work_with_faults() {
+  first_term_ = leader_term();
   TimePoint deadline = cluster_.simulator().now() + 600s;
   while (work_left() && !failed()) {
     run_for(some_time(*random_, 700ms));

@@ -77,6 +77,9 @@ class WorkloadRun final : private FaultedRun {
   std::string at_end();
   bool failed() const { return !failure_.empty(); }
   bool group() const { return cluster_.masters() > 1; }
+  uint64_t leader_term();  // 0 while no master leads
+  // Whether another master has led, or a wall clock has jumped, since the work began.
+  bool clock_may_have_stepped();
   bool may_be_full();
   bool may_be_lost(const Object& object);
 
@@ -136,6 +139,7 @@ class WorkloadRun final : private FaultedRun {
   bool rough_ = false;
   std::string failure_;
   RunResult result_;
+  uint64_t first_term_ = 0;
   uint64_t next_write_ = 1;
   uint64_t next_object_ = 1;
   uint64_t next_running_ = 1;
