@@ -29,18 +29,19 @@ void ChangeService::complete(MutateRequest& request, const RpcConnection& connec
 
 Task<Result<ChangeListsReply>> ChangeService::describe(ChangeListsRequest request, const RpcConnection& connection) {
   const ClientRights::ClientRef client = rights_.restricted(connection);
-  if (request.path_below) {
-    ReadChangesRequest reader{.user = request.user, .for_all_users = true};
-    const Result<void> mapped = map_reader(client, reader);
-    return core_.read([request, reader, mapped](Machine& machine, ReadMode mode) {
-      return machine.read(mode, [&](const RecordReader& records) -> Result<ChangeListsReply> {
-        if (!mapped) return mapped.error();
-        return find_directory_path(records, request, ReaderRights(reader));
-      });
-    });
-  }
+  if (request.path_below) return find_path(std::move(request), client);
   if (client) ClientRights::limit(*client, request.user);
   return describe_change_lists(&core_, client ? nullptr : &sessions_, std::move(request));
+}
+
+Task<Result<ChangeListsReply>> ChangeService::find_path(ChangeListsRequest request, ClientRights::ClientRef client) {
+  ReadChangesRequest reader{.user = request.user, .for_all_users = true};
+  if (const Result<void> mapped = map_reader(client, reader); !mapped) co_return mapped.error();
+  Result<ChangeListsReply> reply = co_await core_.read([request, reader](Machine& machine, ReadMode mode) {
+    return machine.read(
+        mode, [&](const RecordReader& records) { return find_directory_path(records, request, ReaderRights(reader)); });
+  });
+  co_return reply;
 }
 
 // The exports may change while the reader waits. It then repeats its request.

@@ -21,6 +21,9 @@ class ChangeService {
   Task<Result<ReadChangesReply>> read(ReadChangesRequest request, RpcRequest rpc);
 
  private:
+  // Answers ChangeListsRequest::path_below. `client`: null if no exports restrict it.
+  Task<Result<ChangeListsReply>> find_path(ChangeListsRequest request, ClientRights::ClientRef client);
+
   MasterCore& core_;
   const Sessions& sessions_;
   ClientRights& rights_;
