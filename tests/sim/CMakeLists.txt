@@ -65,6 +65,7 @@ cairn_test(sim_test
     host_names_test.cc
     hung_disk_test.cc
     judges_test.cc
+    kernel_late_test.cc
     kernel_names_test.cc
     kernel_renames_test.cc
     kernel_rules_test.cc

@@ -28,6 +28,7 @@ void KernelInode::told(const Attributes& attributes, Duration time) {
   if (lookups_ == 0) return;  // the kernel has forgotten it since it asked
   size_ = attributes.size;
   size_min_ = std::min(size_min_, attributes.size);
+  size_max_ = std::max(size_max_, attributes.size);
   read_end_ = std::min(read_end_, attributes.size);
   owner_told({.uid = attributes.uid, .gid = attributes.gid});
   if (attributes.type == FileType::kDirectory) directory().told = attributes;
@@ -74,6 +75,7 @@ std::optional<ErrorCode> KernelInode::lookup_error() const {
 
 void KernelInode::size_told(uint64_t size) {
   size_ = size_min_ = size;
+  size_max_ = std::max(size_max_, size);
   if (size == 0) read_end_ = 0;
   keep();
 }
@@ -128,12 +130,15 @@ void KernelInode::setattr_answered(uint64_t size) {
   setattr_ = {.size = size, .until = all_.clock_.now() + kTakenWithin};
 }
 
-std::optional<KernelInode::Setattr> KernelInode::setattr_below(uint64_t size) const {
-  return setattr_.size < size && all_.clock_.now() < setattr_.until ? std::optional(setattr_) : std::nullopt;
+void KernelInode::setattr_applied() {
+  setattr_ = {};
+  size_max_ = 0;
 }
 
 std::optional<KernelInode::Setattr> KernelInode::setattr_before(uint64_t size) const {
-  return mapping_handles_ > 0 ? setattr_below(size) : std::nullopt;
+  const bool may_be_mapped = mapping_handles_ > 0 || mapping_opens_ > 0;
+  const bool must_wait = may_be_mapped && setattr_.size < size && all_.clock_.now() < setattr_.until;
+  return must_wait ? std::optional(setattr_) : std::nullopt;
 }
 
 // ---------------------------------------------------------------- its owner

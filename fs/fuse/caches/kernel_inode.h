@@ -129,9 +129,9 @@ class KernelInode {
   };
   void setattr_answered(uint64_t size);
   // A request that needs the inode's lock has arrived.
-  void setattr_applied() { setattr_ = {}; }
-  // The answer with a smaller size that the kernel may not have applied yet.
-  std::optional<Setattr> setattr_below(uint64_t size) const;
+  void setattr_applied();
+  // The largest size that the kernel has received since such a request.
+  uint64_t size_max() const { return size_max_; }
   // The answer that the kernel must apply before it may receive `size`; none if the file cannot be mapped for writing.
   std::optional<Setattr> setattr_before(uint64_t size) const;
 
@@ -228,6 +228,17 @@ class KernelInode {
   // reports later.
   void opened_for_mapping();
   void closed_for_mapping();
+  // Exists while such a handle is being opened, so that setattr_before() already protects the handle's stores.
+  class OpeningForMapping {
+   public:
+    explicit OpeningForMapping(KernelInode& inode) : inode_(inode) { ++inode_.mapping_opens_; }
+    ~OpeningForMapping() { --inode_.mapping_opens_; }
+    OpeningForMapping(const OpeningForMapping&) = delete;
+    OpeningForMapping& operator=(const OpeningForMapping&) = delete;
+
+   private:
+    KernelInode& inode_;
+  };
   bool may_have_dirty_pages() const { return mapping_handles_ > 0 && may_have_pages(); }
   // A READ or WRITE: the kernel may have pages from now on.
   void pages_given();
@@ -326,10 +337,12 @@ class KernelInode {
   Setattr setattr_;
   std::optional<uint64_t> size_;
   uint64_t size_min_ = UINT64_MAX;  // the kernel's size is at least this; it always applies the first answer
+  uint64_t size_max_ = 0;
   uint64_t read_end_ = 0;           // the highest end of a READ past `size_min_`
   uint64_t cleared_end_ = 0;
   Moment pages_ = 0;
   uint32_t mapping_handles_ = 0;
+  uint32_t mapping_opens_ = 0;  // not kept for the mount's next process, which gets these requests again
   InodeId parent_;
   std::string name_;
   TimePoint unlisted_until_{};

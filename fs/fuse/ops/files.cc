@@ -70,8 +70,16 @@ struct Made {
   uint64_t handle = 0;
 };
 
+// With may_map(), the caller must call opened_for_mapping() before it waits for anything else.
 Task<Result<FileSystem::Opened>> open_file(Mount& mount, InodeRef inode, int flags, bool kill_set_id, Caller caller) {
   const OpenFlagsFs how = open_flags(flags);
+  std::optional<KernelInode::OpeningForMapping> opening;
+  if (may_map(flags) && !how.truncate) {
+    opening.emplace(*inode);
+    // If a larger size has overtaken an answer to SETATTR, that answer could discard the first stores.
+    if (const std::optional<KernelInode::Setattr> late = inode->setattr_before(inode->size_max()))
+      (void)co_await mount.tasks.sleep_until(late->until);
+  }
   if (kill_set_id && how.truncate) {
     Result<void> dropped = co_await mount.privileges.drop_before_cut(inode, caller);
     if (!dropped) co_return dropped.error();
@@ -240,15 +248,7 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
   if (mount.replayed_open == id && (flags & kOpensForExecve) != 0) co_await wait_for_replayer(mount, id);
   InodeRef inode = mount.inodes.get(id);
   if (mount.throttle.is_on() && (flags & O_TRUNC) != 0) co_await mount.throttle.change(&reply, id);
-  Result<FileSystem::Opened> opened = co_await open_file(mount, inode, flags, kill_set_id, caller);
-  // The kernel may have this size already, so a late answer to SETATTR could discard the first stores. The file is
-  // closed during the wait, because a successor of this process would never release the handle.
-  const bool keeps_mappable_data = opened && may_map(flags) && (flags & O_TRUNC) == 0;
-  if (const auto late = keeps_mappable_data ? inode->setattr_below(opened->attributes.size) : std::nullopt) {
-    co_await mount.file_system.release(opened->handle);
-    (void)co_await mount.tasks.sleep_until(late->until);
-    opened = co_await open_file(mount, inode, flags, kill_set_id, caller);
-  }
+  const Result<FileSystem::Opened> opened = co_await open_file(mount, inode, flags, kill_set_id, caller);
   if (!opened) {
     reply.error(opened.error());
     if ((flags & O_TRUNC) != 0 && opened.error().as_errno() == EIO) co_await mount.notifier.forget_pages(id);

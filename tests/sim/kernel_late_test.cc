@@ -1,0 +1,129 @@
+// The kernel applies the size in an answer to LINK or SETATTR even if it has received a newer size since. These tests
+// delay the threads that apply such answers.
+#include <algorithm>
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <string>
+
+#include "tests/sim/two_kernels.h"
+
+namespace cairn {
+namespace {
+
+class LateAnswers : public Kernels {
+ protected:
+  // Only the first kernel is late.
+  void start_with_late_answers(uint64_t one_in) {
+    SimKernelSettings late = settings();
+    late.late_max = 150ms;
+    late.late_one_in = one_in;
+    start({late, settings()});
+  }
+
+  // Runs until the first mount has answered such a request. The kernel may not have applied the answer yet.
+  void wait_for_answer(uint32_t opcode) {
+    const auto asked = [&] { return kernel(0).waiting().contains("(opcode " + std::to_string(opcode)); };
+    ASSERT_TRUE(cluster_->simulator().run_until(asked, 2s));
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return !asked(); }, 2s));
+  }
+
+  bool has_returned(const auto& call) {
+    return cluster_->simulator().run_until([&] { return call->has_value(); }, 2s);
+  }
+};
+
+// Found by seed 7504472 with --kernel --names.
+TEST_F(LateAnswers, ALinkClearsNothing) {
+  start_with_late_answers(1);
+  const std::string before(5000, 'a'), after = before + std::string(3000, 'b');
+  for (int i = 0; i < 40; ++i) {
+    const std::string path = "/x" + std::to_string(i);
+    SimKernel::FilePtr theirs = open(1, path);
+    write(1, theirs, 0, before);
+    SimKernel::FilePtr ours = open(0, path, O_RDWR);
+    EXPECT_EQ(before, read(0, ours));
+    auto linked = begin(0, kernel(0).link(path, "/y" + std::to_string(i)));
+    wait_for_answer(FUSE_LINK);
+    write(1, theirs, 5000, std::string(3000, 'b'));
+    (void)read(0, ours);  // the kernel may use the old end if it processes the reply to the LINK at this moment
+    ASSERT_TRUE(has_returned(linked));
+    EXPECT_TRUE(after == read(0, ours)) << i;
+  }
+}
+
+// Found by seed 3111 with --kernel --inotify.
+TEST_F(LateAnswers, AChmodDiscardsNoStore) {
+  start_with_late_answers(2);
+  for (int i = 0; i < 40; ++i) {
+    const std::string path = "/x" + std::to_string(i);
+    const SimKernel::FilePtr theirs = open(1, path);
+    const SimKernel::FilePtr ours = open(0, path, O_RDWR);
+    const auto changed = begin(0, kernel(0).chmod(path, 0600));
+    wait_for_answer(FUSE_SETATTR);
+    write(1, theirs, 0, "aaaa");
+    (void)read(0, ours);
+    EXPECT_EQ(0, run(0, kernel(0).store(ours, 0, "bbbb")));
+    ASSERT_TRUE(has_returned(changed));
+    EXPECT_EQ("bbbb", read(0, ours)) << i;
+  }
+}
+
+TEST_F(LateAnswers, AChmodDiscardsNoStoreThroughANewDescriptor) {
+  start_with_late_answers(4);
+  for (int i = 0; i < 80; ++i) {
+    const std::string path = "/x" + std::to_string(i);
+    const SimKernel::FilePtr theirs = open(1, path);
+    const SimKernel::InodePtr held = run(0, kernel(0).hold(path)).value;
+    const auto changed = begin(0, kernel(0).chmod(path, 0600));
+    wait_for_answer(FUSE_SETATTR);
+    write(1, theirs, 0, "aaaa");
+    ASSERT_EQ(run(0, kernel(0).stat_held(held)).value.size, 4U);
+    const SimKernel::FilePtr ours = run(0, kernel(0).open_held(held, O_RDWR)).value;
+    ASSERT_EQ(run(0, kernel(0).fstat(ours)).value.size, 4U);
+    EXPECT_EQ(0, run(0, kernel(0).store(ours, 0, "bbbb")));
+    ASSERT_TRUE(has_returned(changed));
+    EXPECT_EQ("bbbb", read(0, ours)) << i;
+  }
+}
+
+TEST_F(LateAnswers, AChmodDuringAnOpenDiscardsNoStore) {
+  start_with_late_answers(3);
+  for (int i = 0; i < 80; ++i) {
+    const std::string path = "/x" + std::to_string(i);
+    const SimKernel::FilePtr theirs = open(1, path);
+    const SimKernel::InodePtr held = run(0, kernel(0).hold(path)).value;
+    ASSERT_EQ(0, run(0, kernel(0).chmod(path, 0600)));
+    const TimePoint first_answer = cluster_->simulator().now();
+    write(1, theirs, 0, "aaaa");
+    ASSERT_EQ(run(0, kernel(0).stat_held(held)).value.size, 4U);
+    const auto opened = begin(0, kernel(0).open_held(held, O_RDWR));
+    cluster_->simulator().run_for(std::max<Duration>(first_answer + 170ms - cluster_->simulator().now(), 0ms));
+    const auto changed = begin(0, kernel(0).chmod(path, 0644));
+    wait_for_answer(FUSE_SETATTR);
+    write(1, theirs, 4, "aaaa");
+    ASSERT_EQ(run(0, kernel(0).stat_held(held)).value.size, 8U);
+    ASSERT_TRUE(has_returned(opened));
+    EXPECT_EQ(0, run(0, kernel(0).store((*opened)->value, 4, "bbbb")));
+    ASSERT_TRUE(has_returned(changed));
+    EXPECT_EQ("aaaabbbb", read(0, (*opened)->value)) << i;
+  }
+}
+
+TEST_F(LateAnswers, RepeatedChmodsAndAppendsDelayAStatOnlyBriefly) {
+  start({settings(), settings()});
+  const SimKernel::FilePtr theirs = open(1, "/x");
+  const SimKernel::FilePtr ours = open(0, "/x", O_RDWR);
+  ASSERT_EQ(0, run(0, kernel(0).chmod("/x", 0600)));
+  write(1, theirs, 0, "a");
+  const auto asked = begin(0, kernel(0).fstat(ours));
+  for (uint64_t size = 1; size < 20 && !asked->has_value(); ++size) {
+    ASSERT_EQ(0, run(0, kernel(0).chmod("/x", 0600)));
+    write(1, theirs, size, "a");
+    cluster_->simulator().run_for(50ms);
+  }
+  ASSERT_TRUE(asked->has_value());
+  EXPECT_GE((*asked)->value.size, 1U);
+}
+
+}  // namespace
+}  // namespace cairn
