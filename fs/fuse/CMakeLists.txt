@@ -21,6 +21,7 @@ cairn_library(fuse
     kernel_channel.cc
     kernel_device.cc
     caches/kernel_inode.cc
+    caches/kernel_inodes.cc
     kernel_mount.cc
     caches/kernel_pages.cc
     loop_watch.cc

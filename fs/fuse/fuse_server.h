@@ -11,7 +11,7 @@
 
 #include "common/runtime/world.h"
 #include "fs/client/file_system.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 #include "fs/fuse/caches/notifier.h"
 #include "fs/fuse/kernel_channel.h"
 #include "fs/fuse/kernel_features.h"

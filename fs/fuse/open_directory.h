@@ -19,7 +19,7 @@
 
 #include "common/runtime/clock.h"
 #include "fs/client/file_system.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 
 namespace cairn {
 

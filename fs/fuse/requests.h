@@ -17,7 +17,7 @@
 #include "fs/fuse/caches/answers.h"
 #include "fs/fuse/caches/directory_moves.h"
 #include "fs/fuse/caches/inode_limit.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 #include "fs/fuse/caches/notifier.h"
 #include "fs/fuse/callers/caller_state.h"
 #include "fs/fuse/callers/caller_watch.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 
 namespace cairn {
 

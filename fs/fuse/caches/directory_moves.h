@@ -15,7 +15,7 @@
 
 #include "common/runtime/sync.h"
 #include "common/runtime/world.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 
 namespace cairn {
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "common/runtime/task_group.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 #include "fs/fuse/caches/notifier.h"
 
 namespace cairn {

@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "fs/client/file_system.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 
 namespace cairn {
 

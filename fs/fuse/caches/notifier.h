@@ -13,7 +13,7 @@
 #include "common/runtime/sync.h"
 #include "common/runtime/world.h"
 #include "fs/client/file_system.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 #include "fs/fuse/caches/name_recalls.h"
 #include "fs/fuse/caches/notifications.h"
 #include "fs/fuse/caches/page_recalls.h"

@@ -14,7 +14,7 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 
 #include "common/runtime/clock.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 
 namespace cairn {
 

@@ -5,7 +5,7 @@
 
 #include "fs/client/file_system.h"
 #include "fs/fuse/activity/mount_activity.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 #include "fs/fuse/reply.h"
 
 namespace cairn {

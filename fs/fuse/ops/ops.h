@@ -14,7 +14,7 @@
 #include "fs/client/file_system.h"
 #include "fs/fuse/caches/answers.h"
 #include "fs/fuse/caches/directory_moves.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 #include "fs/fuse/caches/notifier.h"
 #include "fs/fuse/caches/rename_races.h"
 #include "fs/fuse/callers/busy_openers.h"

@@ -15,7 +15,7 @@
 #include <optional>
 
 #include "fs/client/file_system.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 #include "fs/fuse/caches/notifier.h"
 #include "fs/fuse/callers/caller_state.h"
 #include "fs/fuse/kernel_channel.h"

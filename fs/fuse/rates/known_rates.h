@@ -15,7 +15,7 @@
 
 #include "common/runtime/task_group.h"
 #include "fs/client/file_system.h"
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 #include "fs/fuse/rates/rate_bucket.h"
 
 namespace cairn {

@@ -13,7 +13,7 @@
 #include <string>
 #include <utility>
 
-#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 #include "fs/fuse/replay/replay_request.h"
 #include "fs/fuse/replay/replayer.h"
 

@@ -1,5 +1,3 @@
-#include "fs/fuse/caches/kernel_inode.h"
-
 #include <gtest/gtest.h>
 #include <memory>
 #include <optional>
@@ -7,6 +5,7 @@
 
 #include "common/base/error_from_text.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "fs/fuse/caches/kernel_inodes.h"
 
 namespace cairn {
 namespace {
