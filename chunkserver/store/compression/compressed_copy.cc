@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "chunkserver/store/log/compressed_file.h"
+#include "chunkserver/store/log/segment_names.h"
 #include "common/base/check.h"
 
 namespace cairn {
