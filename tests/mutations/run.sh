@@ -33,7 +33,8 @@ build() {
     patched=$(sed -n 's|^+++ b/||p' "${patches[@]}" | sort -u | paste -s -d';')
     cmake --preset "$1" "-DCAIRN_UNBATCHED=$patched" >configure.log 2>&1 || { cat configure.log >&2; exit 1; }
   fi
-  cmake --build "build/$1" -j "$jobs" --target "${2%% *}" >build.log 2>&1 || { tail -n 40 build.log >&2; return 1; }
+  cmake --build "build/$1" -j "$jobs" --target "${2%% *}" -- --quiet -k 0 >build.log 2>&1 ||
+    { tail -n 40 build.log >&2; return 1; }
 }
 
 # run_test PRESET TEST: runs it as CI does, and returns its status: 0 passed, 124 timed out, others failed.
@@ -71,7 +72,7 @@ try() {
   preset=$(field "$patch" Preset)
   preset=${preset:-release}
   if [ -z "${sound[$preset $test]:-}" ]; then
-    build "$preset" "$test" || { report_bad "$name: the tree does not build"; return; }
+    build "$preset" "$test" || { echo "run.sh: the tree does not build without mutations" >&2; exit 1; }
     run_test "$preset" "$test" || { tail -n 40 test.log >&2; report_bad "$name: '$test' fails without the mutation"; return; }
     sound[$preset $test]=yes
   fi
