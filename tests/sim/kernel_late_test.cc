@@ -6,6 +6,7 @@
 #include <string>
 
 #include "tests/sim/two_kernels.h"
+#include "tests/support/sim_kernel_parts.h"
 
 namespace cairn {
 namespace {
@@ -106,6 +107,27 @@ TEST_F(LateAnswers, AChmodDuringAnOpenDiscardsNoStore) {
     EXPECT_EQ(0, run(0, kernel(0).store((*opened)->value, 4, "bbbb")));
     ASSERT_TRUE(has_returned(changed));
     EXPECT_EQ("aaaabbbb", read(0, (*opened)->value)) << i;
+  }
+}
+
+// A program may store without asking for the size. After a read of the last page, the mount does not know the kernel's.
+TEST_F(LateAnswers, ALookupBringsNoSizeThatAChmodWouldUndo) {
+  start_with_late_answers(3);
+  for (int i = 0; i < 60; ++i) {
+    const std::string path = "/x" + std::to_string(i);
+    const SimKernel::FilePtr theirs = open(1, path);
+    write(1, theirs, 0, "aaaa");
+    ASSERT_EQ(0, run(1, kernel(1).link(path, path + "-link")));
+    const SimKernel::FilePtr ours = open(0, path, O_RDWR);
+    const auto changed = begin(0, kernel(0).chmod(path, 0600));
+    wait_for_answer(FUSE_SETATTR);
+    EXPECT_EQ("aaaa", read(0, ours));
+    write(1, theirs, 4, "aaaa");
+    ASSERT_EQ(0, run(1, kernel(1).fsync(theirs)));  // a lookup does not wait for writers
+    const SimKernel::InodePtr held = run(0, kernel(0).hold(path + "-link")).value;
+    EXPECT_TRUE(changed->has_value() || held->size == 4) << i;
+    ASSERT_TRUE(has_returned(changed));
+    EXPECT_EQ("aaaaaaaa", read(0, ours)) << i;
   }
 }
 

@@ -163,7 +163,7 @@ void KernelInode::setattr_answered(uint64_t size) {
 
 void KernelInode::setattr_applied() {
   setattr_ = {};
-  size_max_ = 0;
+  size_max_ = size_.value_or(size_min_);
 }
 
 std::optional<KernelInode::Setattr> KernelInode::setattr_before(uint64_t size) const {

@@ -122,7 +122,7 @@ class KernelInode {
   void setattr_answered(uint64_t size);
   // A request that needs the inode's lock has arrived.
   void setattr_applied();
-  // The largest size that the kernel has received since such a request.
+  // The largest size that the kernel has had since such a request.
   uint64_t size_max() const { return size_max_; }
   // The answer that the kernel must apply before it may receive `size`; none if the file cannot be mapped for writing.
   std::optional<Setattr> setattr_before(uint64_t size) const;
