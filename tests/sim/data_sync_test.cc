@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "tests/sim/keep_result.h"
 #include "tests/sim/sim_files.h"
 
 namespace cairn {
@@ -181,7 +182,10 @@ TEST(DataSync, CommitsNoChunkOrSizeFromAfterATruncationDuringTheSync) {
   cluster.simulator().run_for(50ms);
   for (size_t i = 0; i < cluster.servers(); ++i)
     cluster.hang_disk(i, 0, 1s);
-  ASSERT_FALSE(ends([&](FS& fs) { return fs.fsync(log.handle, false); }));
+  const auto synced = std::make_shared<std::optional<Result<void>>>();
+  cluster.mount_node(0).spawn(keep_result<Result<void>>(cluster.file_system(0)->fsync(log.handle, false), synced));
+  cluster.simulator().run_for(50ms);
+  ASSERT_FALSE(synced->has_value());
   cluster.simulator().unblock_all();
   ASSERT_TRUE(ends([&](FS& fs) { return fs.write(log.handle, 0, new_data); }, 800ms));
 
@@ -193,6 +197,7 @@ TEST(DataSync, CommitsNoChunkOrSizeFromAfterATruncationDuringTheSync) {
     return length > new_data.size() || file->size > length;
   };
   EXPECT_FALSE(cluster.simulator().run_until(is_too_long, 2s));
+  EXPECT_TRUE(*synced && **synced) << "the masters refuse a commit that names a chunk past the end";
   ASSERT_TRUE(ends([&](FS& fs) { return fs.fsync(log.handle, false); }, 5s));
   cut_power(cluster);
   ASSERT_TRUE(cluster.start());
