@@ -396,6 +396,25 @@ def test_the_last_cached_page_keeps_the_data_of_others(cluster):
                 assert os.pread(fd, 1000, 100) == b"b" * 1000, number
 
 
+def test_a_lookup_after_chmod_keeps_the_data_of_others(cluster):
+    """That lookup repeats the size that the kernel knows. The last page still has the data past that size."""
+    cluster.up()
+    one, two = cluster.mount("one"), cluster.mount("two")
+    for number in range(3):
+        with open(f"{one}/{number}", "w+b", buffering=0) as ours, open(f"{two}/{number}", "r+b", buffering=0) as theirs:
+            ours.write(b"a" * 100)
+            os.link(f"{two}/{number}", f"{two}/{number}-link")
+            with mmap.mmap(ours.fileno(), 100) as mapping:
+                os.fchmod(ours.fileno(), 0o600)
+                os.pwrite(theirs.fileno(), b"b" * 1000, 100)
+                assert mapping[0] == ord("a")
+                os.close(os.open(f"{one}/{number}-link", os.O_PATH))
+                os.pwrite(ours.fileno(), b"a", 2000)
+                mapping[0] = 1
+                mapping.flush()
+            assert os.pread(theirs.fileno(), 1000, 100) == b"b" * 1000, number
+
+
 def test_stores_into_a_hole_count_as_blocks(cluster):
     """Otherwise `tar --sparse` archives zeros. It does not run here, because a new process would write the mapping back."""
     cluster.up()
@@ -421,5 +440,6 @@ if __name__ == "__main__":
         test_a_sparse_copy_takes_no_more_than_the_file,
         test_a_failed_direct_write_keeps_the_data_of_others,
         test_the_last_cached_page_keeps_the_data_of_others,
+        test_a_lookup_after_chmod_keeps_the_data_of_others,
         test_stores_into_a_hole_count_as_blocks,
     ])

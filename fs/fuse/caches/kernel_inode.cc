@@ -60,7 +60,8 @@ void KernelInode::told(const Attributes& attributes, Duration time) {
   size_ = attributes.size;
   size_min_ = std::min(size_min_, attributes.size);
   size_max_ = std::max(size_max_, attributes.size);
-  read_end_ = std::min(read_end_, attributes.size);
+  // If the kernel already has this size, its last page keeps the data past the size.
+  read_end_ = std::min(read_end_, all_.pages_.whole_pages({0, attributes.size}).end);
   owner_told({.uid = attributes.uid, .gid = attributes.gid});
   if (attributes.type == FileType::kDirectory) directory().told = attributes;
   if (directory_ && attributes.nlink > 0 && !lookup_error()) directory_->may_be_lost = false;
