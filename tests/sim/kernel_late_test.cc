@@ -52,6 +52,23 @@ TEST_F(LateAnswers, ALinkClearsNothing) {
   }
 }
 
+TEST_F(LateAnswers, ALinkClearsNothingAfterAReadOfTheLastPage) {
+  start_with_late_answers(3);
+  for (int i = 0; i < 60; ++i) {
+    const std::string path = "/x" + std::to_string(i);
+    const SimKernel::FilePtr theirs = open(1, path);
+    write(1, theirs, 0, "aaaa");
+    const SimKernel::FilePtr ours = open(0, path, O_RDWR);
+    const auto linked = begin(0, kernel(0).link(path, path + "-link"));
+    wait_for_answer(FUSE_LINK);
+    EXPECT_EQ("aaaa", read(0, ours));
+    write(1, theirs, 4, "bbbb");
+    (void)read(0, ours);
+    ASSERT_TRUE(has_returned(linked));
+    EXPECT_EQ("aaaabbbb", read(0, ours)) << i;
+  }
+}
+
 // Found by seed 3111 with --kernel --inotify.
 TEST_F(LateAnswers, AChmodDiscardsNoStore) {
   start_with_late_answers(2);
@@ -110,7 +127,7 @@ TEST_F(LateAnswers, AChmodDuringAnOpenDiscardsNoStore) {
   }
 }
 
-// A program may store without asking for the size. After a read of the last page, the mount does not know the kernel's.
+// A program may store without asking for the size.
 TEST_F(LateAnswers, ALookupBringsNoSizeThatAChmodWouldUndo) {
   start_with_late_answers(3);
   for (int i = 0; i < 60; ++i) {

@@ -8,9 +8,8 @@ namespace cairn {
 Answers::Told Answers::to_tell(const KernelInode& directory, const KernelInode& inode, const Attributes& attributes,
                                EntryTimes allowed) {
   Told told{.attributes = attributes, .times = {.attributes = inode.attribute_time(allowed.attributes)}};
-  const bool is_overtaking = inode.setattr_before(attributes.size).has_value();
-  if (is_overtaking) told.attributes.size = std::min(attributes.size, inode.size_max());
-  if (is_overtaking || inode.link_before(attributes.size)) told.times.attributes = Duration::zero();
+  if (inode.setattr_before(attributes.size) || inode.link_before(attributes.size))
+    told.times.attributes = Duration::zero();
   // The names of a file with many links are not all stored, so a recall must wait for their timeouts.
   const bool has_many = attributes.type != FileType::kDirectory && attributes.nlink > KernelInode::kEarlierNamesMax + 1;
   if (has_many) allowed.name = std::min(allowed.name, KernelInode::kNameTime);

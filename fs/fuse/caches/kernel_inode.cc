@@ -119,7 +119,7 @@ void KernelInode::size_written(uint64_t end) {
 
 void KernelInode::read_ended(uint64_t end) {
   size_min_ = std::min(size_min_, end);
-  size_.reset();
+  if (end < size_max_) size_.reset();  // such a READ never raises the kernel's size
   keep();
 }
 
@@ -444,6 +444,7 @@ void KernelInode::restore(const KeptKernelInode& kept, std::string_view tail) {
   mapping_handles_ = kept.mapping_handles;
   size_min_ = 0;
   if (!is_directory() && !tail.empty()) size_ = take_from_record<uint64_t>(tail);
+  size_max_ = size_.value_or(0);
   if (!is_directory()) return;
   parent_ = InodeId(take_from_record<uint64_t>(tail));
   name_ = tail;

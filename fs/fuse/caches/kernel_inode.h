@@ -80,7 +80,7 @@ class KernelInode {
   std::optional<ErrorCode> lookup_error() const;
 
   // The size that the kernel uses, as far as known: the last one that it received, or the end of a later write. None if
-  // a READ that returned less than requested may have changed it.
+  // a READ that returned less than requested may have lowered the size.
   std::optional<uint64_t> size() const { return size_; }
   // The kernel gets this size in a way that it never ignores.
   void size_told(uint64_t size);
