@@ -11,6 +11,7 @@
 #include "fs/admin/trees/snapshots.h"
 #include "fs/cli/cmd_mirror.h"
 #include "fs/cli/output.h"
+#include "fs/cli/typed_values.h"
 
 namespace cairn {
 namespace {

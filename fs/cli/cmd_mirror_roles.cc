@@ -7,6 +7,7 @@
 
 #include "fs/cli/cmd_mirror.h"
 #include "fs/cli/output.h"
+#include "fs/cli/typed_values.h"
 
 namespace cairn {
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/proto/codec.h"
+#include "common/proto/methods.h"
 #include "fs/fuse/callers/own_users.h"
 #include "fs/fuse/ops/ops.h"
 

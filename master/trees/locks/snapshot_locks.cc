@@ -9,6 +9,7 @@
 
 #include "common/base/log.h"
 #include "common/base/quantity.h"
+#include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/snapshot_locks/lock_rules.h"
 #include "master/namespace/trees/tree_reads.h"
 #include "master/namespace/trees/tree_settings.h"
