@@ -49,8 +49,7 @@ struct Settings {
   Duration poll = Duration::zero();
 };
 
-ConfigScheme scheme_for(Settings& s) {
-  ConfigScheme scheme("cairn-master: the metadata server of a Cairn cluster.");
+void add_group_keys(ConfigScheme& scheme, Settings& s) {
   scheme.section("master", "Data directory and addresses of this master.");
   scheme.text("master.folder", &s.master.folder, {.required = true, .example = "/var/lib/cairn/master"},
               "Directory for this master's identity, log, state and checkpoints.");
@@ -72,6 +71,9 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.duration("consensus.heartbeat", &s.master.heartbeat,
                   {.min = std::chrono::milliseconds(10), .max = std::chrono::seconds(10)},
                   "Interval of the leader's heartbeats; keep it well below the election timeout.");
+}
+
+void add_cluster_keys(ConfigScheme& scheme, Settings& s) {
   scheme.section("cluster", "Initial settings of a new cluster (--init), which are then stored in the log.");
   scheme.integer("cluster.default_goal", &s.default_goal, {.min = 1, .max = kMaxGoal},
                  "Default number of replicas of a file.");
@@ -92,6 +94,9 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.section("snapshots", "Locked snapshots. Use the same value on all masters.");
   scheme.duration("snapshots.lock_max", &s.master.snapshot_lock_max, {.max = std::chrono::hours(24 * 3650)},
                   "Longest lock that administrators can set, such as 90d; 0: none. Existing locks keep their end.");
+}
+
+void add_resource_keys(ConfigScheme& scheme, Settings& s) {
   scheme.section("memory", "Memory for caches.");
   scheme.size("memory.records", &s.master.state.cache_bytes, {.min = kMiB},
               "Cache for records of inodes, names and chunks.");
@@ -102,6 +107,9 @@ ConfigScheme scheme_for(Settings& s) {
               "With less free space than this, the master accepts only changes that free space.");
   scheme.size("disk.checkpoint", &s.master.checkpoint_log_bytes, {.min = kMiB},
               "The master writes a checkpoint of its state after this much log, or after 5 minutes.");
+}
+
+void add_chunk_keys(ConfigScheme& scheme, Settings& s) {
   scheme.section("chunks", "Placement and repair of chunks.");
   scheme.duration("chunks.server_dead", &s.server_dead, {.min = std::chrono::seconds(1)},
                   "A chunkserver that has been silent for this long gets no new chunks.");
@@ -118,6 +126,14 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.size(
       "chunks.conversion_rate", &s.master.chunks.conversion_bytes_per_second, {},
       "Bytes per second that coding or decoding one chunk may move while mounts read or write; 0: no fixed limit.");
+}
+
+ConfigScheme scheme_for(Settings& s) {
+  ConfigScheme scheme("cairn-master: the metadata server of a Cairn cluster.");
+  add_group_keys(scheme, s);
+  add_cluster_keys(scheme, s);
+  add_resource_keys(scheme, s);
+  add_chunk_keys(scheme, s);
   add_tls_keys(scheme, &s.tls);
   scheme.section("rescue", "Metadata backups on the chunkservers, for the loss of all masters (cairn rescue).");
   scheme.duration("rescue.interval", &s.dump_interval, {.max = std::chrono::hours(24)},
