@@ -317,6 +317,40 @@ TEST_F(Trees, AClosedFileInAMovedDirectoryGetsItsDataInTheTrash) {
   EXPECT_EQ(trash->entries[0].size, 14U);
 }
 
+TEST_F(Trees, AClosedFileThatIsRemovedInAJournalGetsItsDataInTheTrash) {
+  with_journals_ = true;
+  start();
+  change(SetTreeOp{.trash_ms = 600'000});
+  simulator().run_for(2s);
+  const InodeId own = on<Entry>(0, [&](FS& fs) { return fs.make_directory(top_, "d", 0755, {}); })->attributes.inode;
+  const HandleId handle = *on<HandleId>(0, [&](FS& fs) { return start_file(fs, own, "a", "first"); });
+  for (size_t i = 0; i < 3; ++i)
+    cluster_->server(i).pause();
+  ASSERT_TRUE(on<void>(0, [&](FS& fs) { return write_and_close(fs, handle, "first and last"); }));
+  ASSERT_TRUE(on<void>(0, [&](FS& fs) { return fs.unlink(own, "a"); }));
+  simulator().run_for(1s);
+  for (size_t i = 0; i < 3; ++i)
+    cluster_->server(i).resume();
+  simulator().run_for(60s);
+  auto trash = on<ListTrashReply>(0, [&](FS& fs) { return ask_about_trees(fs, top_, ListTrashRequest{}); });
+  ASSERT_TRUE(trash && trash->entries.size() == 1);
+  EXPECT_EQ(trash->entries[0].size, 14U);
+}
+
+TEST_F(Trees, AClosedFileThatIsRemovedInAJournalIsFreedOutsideTheTrash) {
+  with_journals_ = true;
+  start();
+  change(SetTreeOp{.trash_ms = 600'000});
+  simulator().run_for(2s);
+  const InodeId own =
+      on<Entry>(0, [](FS& fs) { return fs.make_directory(kRootInode, "d", 0755, {}); })->attributes.inode;
+  const HandleId handle = *on<HandleId>(0, [&](FS& fs) { return start_file(fs, own, "a", "first"); });
+  ASSERT_TRUE(on<void>(0, [&](FS& fs) { return write_and_close(fs, handle, "first and last"); }));
+  ASSERT_TRUE(on<void>(0, [&](FS& fs) { return fs.unlink(own, "a"); }));
+  simulator().run_for(30s);
+  EXPECT_EQ(cluster_->master_server()->machine().counters().orphans, 0U);
+}
+
 TEST_F(Trees, AnIdleMountReturnsItsPartOfAQuota) {
   start();
   change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});

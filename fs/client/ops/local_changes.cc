@@ -221,7 +221,8 @@ class LocalChange {
   // A file that loses its last name in a journal is kept for the session only if the journal names it as a holder.
   void keep_if_open(const Inode& inode, std::vector<SessionId>& holders) const {
     const bool may_reopen = client_.files.counted_open(inode) && inode.attributes.nlink > 1;
-    if (client_.files.in_use(inode) || may_reopen) holders = {client_.master.session()};
+    const bool trash_lacks_data = client_.escrow.rules().trash && inode.writer() && inode.writer()->uncommitted();
+    if (client_.files.in_use(inode) || may_reopen || trash_lacks_data) holders = {client_.master.session()};
   }
 
   Client& client_;
