@@ -113,7 +113,8 @@ def headline(run: Run) -> str:
 
     return paragraph(
         f"With three replicas, TLS, and all servers on one machine with {run['machine']['cpus']} cores, Cairn creates "
-        f"{cell(run, 'small_create', CAIRN)} files of 4 KiB per second and writes {cell(run, 'seq_write_1', CAIRN)} MiB/s. "
+        f"{cell(run, 'small_create', CAIRN)} files of 4 KiB per second (four programs, no `fsync`) and writes "
+        f"{cell(run, 'seq_write_1', CAIRN)} MiB/s. "
         f"{product(run, MOOSEFS)} reaches {both(MOOSEFS)}; {product(run, SEAWEEDFS)} reaches {both(SEAWEEDFS)}. Both run as "
         "shipped, without encryption and without syncing data on their servers ([all results](bench/results.md)).")
 
