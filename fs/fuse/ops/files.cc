@@ -66,11 +66,11 @@ bool may_map(int flags) {
 }
 
 struct Made {
+  InodeRef inode;
   Entry entry;
   uint64_t handle = 0;
 };
 
-// With may_map(), the caller must call opened_for_mapping() before it waits for anything else.
 Task<Result<FileSystem::Opened>> open_file(Mount& mount, InodeRef inode, int flags, bool kill_set_id, Caller caller) {
   const OpenFlagsFs how = open_flags(flags);
   std::optional<KernelInode::OpeningForMapping> opening;
@@ -90,6 +90,7 @@ Task<Result<FileSystem::Opened>> open_file(Mount& mount, InodeRef inode, int fla
     co_await mount.notifier.sizes().wait(inode);
     inode->size_told(0);
   }
+  if (opened && may_map(flags)) inode->opened_for_mapping();
   co_return opened;
 }
 
@@ -103,7 +104,9 @@ Task<Result<Made>> make(Mount& mount, InodeId parent, std::string name, CreateHo
   if (!entry) co_return entry.error();
   Result<uint64_t> handle = mount.file_system.opened_by_create(entry->attributes.inode, open_flags(how.flags));
   if (!handle) co_return handle.error();
-  co_return Made{.entry = std::move(*entry), .handle = *handle};
+  const InodeRef inode = mount.inodes.get(entry->attributes.inode);
+  if (may_map(how.flags)) inode->opened_for_mapping();
+  co_return Made{.inode = inode, .entry = std::move(*entry), .handle = *handle};
 }
 
 Task<Result<Made>> open_found(Mount& mount, InodeId parent, std::string name, CreateHow how, Caller caller, bool last) {
@@ -123,20 +126,19 @@ Task<Result<Made>> open_found(Mount& mount, InodeId parent, std::string name, Cr
   if (!opened) co_return opened.failed_with(ErrorCode::kStale) ? Error(ErrorCode::kNotFound) : opened.error();
   // The kernel applies the answer to a CREATE even if a change has overtaken it.
   inode->owner_applied_late();
-  co_return Made{.entry = {.attributes = opened->attributes}, .handle = opened->handle};
+  co_return Made{.inode = inode, .entry = {.attributes = opened->attributes}, .handle = opened->handle};
 }
 
 // Returns kExists if the kernel must look the name up again. `last`: it will not do so.
 Task<Result<Made>> make_or_open(Mount& mount, InodeId parent, std::string name, CreateHow how, Caller caller,
                                 bool last) {
-  Result<Made> made = Error(ErrorCode::kExists);
   for (int attempt = 0; attempt < kNameAttemptsMax; ++attempt) {
-    made = co_await make(mount, parent, name, how, caller);
+    Result<Made> made = co_await make(mount, parent, name, how, caller);
     if (!made.failed_with(ErrorCode::kExists) || (how.flags & O_EXCL) != 0) co_return made;
     Result<Made> found = co_await open_found(mount, parent, name, how, caller, last);
     if (!found.failed_with(ErrorCode::kNotFound)) co_return found;  // otherwise it was removed again
   }
-  co_return made;
+  co_return Error(ErrorCode::kExists);
 }
 
 Task<void> close_file(Mount& mount, InodeId id, uint64_t handle, int flags) {
@@ -235,10 +237,9 @@ Task<void> create(Mount& mount, Reply reply, InodeId parent, std::string name, C
     reply.error(again ? Error(ErrorCode::kStale) : error_in_directory(*directory, made.error()));
     co_return;
   }
-  InodeRef inode = mount.inodes.get(made->entry.attributes.inode);
+  const InodeRef& inode = made->inode;
   if (mount.throttle.is_on() && name.empty()) mount.throttle.inherit(inode->id(), parent);
   const fuse_file_info file = file_info(made->handle, *inode, how.flags, true);
-  if (may_map(how.flags)) inode->opened_for_mapping();
   if ((how.flags & O_DIRECT) != 0) inode->used_with_o_direct();
   if (!mount.answers.created(reply, *directory, name, made->entry, file))
     co_await undo_open(mount, inode->id(), made->handle, how.flags);
@@ -263,7 +264,6 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
   bool busy = !open_flags(flags).write && mount.openers.opens(reply.caller(), mount.clock.now());
   bool flushes = !busy || mount.file_system.has_locks(id);
   const fuse_file_info file = file_info(opened->handle, *inode, flags, flushes);
-  if (may_map(flags)) inode->opened_for_mapping();
   if ((flags & O_DIRECT) != 0) inode->used_with_o_direct();
   if (!reply.opened(file)) co_await undo_open(mount, id, opened->handle, flags);
 }
