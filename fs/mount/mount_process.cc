@@ -12,6 +12,7 @@
 #include "common/base/log_thread.h"
 #include "common/runtime/backoff.h"
 #include "common/runtime/notify_ready.h"
+#include "fs/fuse/caches/kernel_inode.h"
 
 namespace cairn {
 
@@ -143,6 +144,9 @@ Task<Result<void>> MountProcess::start() {
   ::prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);  // ignores a missing permission: the flag is optional
   Result<void> done = open_memory();
   if (!done) co_return done;
+  // The kernel may still apply answers of the previous process, which this process does not know and must not overtake.
+  // The wait cannot come later: a connected client may need to drop the kernel's pages at any time.
+  if (options_.succession) (void)co_await tasks_.sleep_until(options_.succession->since + KernelInode::kTakenWithin);
   Result<std::unique_ptr<FileSystem>> connected = co_await connect_file_system(world_, options_);
   if (!connected) co_return connected.error();
   file_system_ = std::move(*connected);

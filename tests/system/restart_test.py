@@ -37,6 +37,7 @@ def open_files_stay(cluster):
         assert (status["session"], status["restarts"], status["restart_reason"]) == (session, count, reason), status
         assert reason in mount.events("mount.restarted")[-1]
         assert cluster.metrics(mount.path)["cairn_mount_restarts_total"] == count
+    assert min(mount.pauses()) >= 0.2, "the kernel may not have applied the last answers of the previous process"
     assert "restart 3 of its process" in run([CAIRN, "status", "--master", cluster.masters()], check=False).stdout
     mount.check_nothing_lost()
     cluster.umount(mount.path)

@@ -101,7 +101,6 @@ Result<std::optional<Succession>> take_held_mount(const MountOptions& options, M
     return std::optional<Succession>();
   }
   Result<bool> handed_over = claim_mount(options, keeper, *offer);
-  const TimePoint since = boot_time_now();
   if (handed_over && !previous_process_ends(files.memory))
     handed_over = Error(ErrorCode::kBusy, "the previous process of " + options.mountpoint + " still exists: kill it");
   if (!handed_over) {
@@ -112,7 +111,7 @@ Result<std::optional<Succession>> take_held_mount(const MountOptions& options, M
       Succession{.files = files,
                  .reason = *handed_over ? "handed over to a new 'cairn mount'" : "killed: its watchdog",
                  .planned = *handed_over,
-                 .since = since});
+                 .since = boot_time_now()});
 }
 
 }  // namespace cairn
