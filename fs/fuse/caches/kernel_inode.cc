@@ -106,9 +106,10 @@ std::optional<ErrorCode> KernelInode::lookup_error() const {
 }
 
 void KernelInode::size_told(uint64_t size) {
+  const bool clears_tail = size == 0 || size < size_min_;
+  if (clears_tail) read_end_ = std::min(read_end_, size);
   size_ = size_min_ = size;
   size_max_ = std::max(size_max_, size);
-  if (size == 0) read_end_ = 0;
   keep();
 }
 
@@ -119,7 +120,8 @@ void KernelInode::size_written(uint64_t end) {
 
 void KernelInode::read_ended(uint64_t end) {
   size_min_ = std::min(size_min_, end);
-  if (end < size_max_) size_.reset();  // such a READ never raises the kernel's size
+  // Such a READ can only lower the kernel's size. That size is in doubt if the kernel may have ignored a smaller one.
+  if (end < size_max_ || size_ != size_max_) size_.reset();
   keep();
 }
 
@@ -162,8 +164,8 @@ void KernelInode::setattr_answered(uint64_t size) {
   setattr_ = {.size = size, .until = all_.clock_.now() + kTakenWithin};
 }
 
-void KernelInode::setattr_applied() {
-  setattr_ = {};
+void KernelInode::size_will_be_replaced() {
+  setattr_applied();
   size_max_ = size_.value_or(size_min_);
 }
 

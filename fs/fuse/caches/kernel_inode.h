@@ -121,8 +121,10 @@ class KernelInode {
   };
   void setattr_answered(uint64_t size);
   // A request that needs the inode's lock has arrived.
-  void setattr_applied();
-  // The largest size that the kernel has had since such a request.
+  void setattr_applied() { setattr_ = {}; }
+  // A SETATTR or LINK has arrived.
+  void size_will_be_replaced();
+  // The largest size that the kernel has had since the last of these two requests.
   uint64_t size_max() const { return size_max_; }
   // The answer that the kernel must apply before it may receive `size`; none if the file cannot be mapped for writing.
   std::optional<Setattr> setattr_before(uint64_t size) const;

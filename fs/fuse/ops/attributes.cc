@@ -92,7 +92,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
 
 Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Changes changes, Caller caller) {
   InodeRef inode = mount.inodes.get(id);
-  inode->setattr_applied();
+  inode->size_will_be_replaced();
   if (changes.size && changes.handle != 0 && inode->has_o_direct()) {
     // A rollback would cut off what other mounts have written past the kernel's size. The kernel ignores this error.
     const bool refused = co_await may_be_rollback(mount, inode, reply.caller());

@@ -201,7 +201,7 @@ Task<void> make_symlink(Mount& mount, Reply reply, InodeId parent, std::string n
 Task<void> link(Mount& mount, Reply reply, InodeId inode, InodeId new_parent, std::string new_name) {
   OwnChange directory(mount.inodes.get(new_parent));
   InodeRef file = mount.inodes.get(inode);
-  file->setattr_applied();
+  file->size_will_be_replaced();
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, new_parent);
   Result<Entry> entry = co_await mount.file_system.link(inode, new_parent, new_name, reply.number());
   file->attributes_change();

@@ -123,6 +123,34 @@ TEST_F(KernelInodeTest, KnowsUntilWhenTheKernelGoesByAttributes) {
   }
 }
 
+TEST_F(KernelInodeTest, AShortReadLeavesTheSizeKnownOnlyIfItCannotChangeIt) {
+  Attributes attributes = file(kOther);
+  attributes.size = 100;
+  const InodeRef inode = tell(attributes);
+  inode->read_ended(200);
+  EXPECT_EQ(inode->size(), 100U);
+  inode->read_ended(50);
+  EXPECT_FALSE(inode->size());
+  attributes.size = 0;
+  inode->told(attributes, {});  // the kernel may ignore this answer
+  inode->read_ended(200);
+  EXPECT_FALSE(inode->size());
+}
+
+TEST_F(KernelInodeTest, TheLastPageHasDataPastTheSizeUntilATruncation) {
+  Attributes attributes = file(kOther);
+  attributes.size = 100;
+  const InodeRef inode = tell(attributes);
+  inode->read_up_to(200);
+  inode->told(attributes, {});
+  inode->tail_cleared(kFileEnd);
+  EXPECT_EQ(inode->cleared_end(), 200U);
+  inode->cleared_page_dropped(200);
+  inode->size_told(50);
+  inode->tail_cleared(kFileEnd);
+  EXPECT_EQ(inode->cleared_end(), 0U);
+}
+
 TEST_F(KernelInodeTest, KnowsWhichOwnerTheKernelHas) {
   auto owned = [](uint32_t uid) {
     Attributes attributes = file(kD);
