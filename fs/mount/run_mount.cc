@@ -16,6 +16,7 @@
 #include "common/base/build_info.h"
 #include "common/base/error_words.h"
 #include "common/base/printable.h"
+#include "common/runtime/boot_clock.h"
 #include "common/runtime/posix_disk.h"
 #include "fs/client/master/end_session.h"
 #include "fs/fuse/kernel_mount.h"
