@@ -221,6 +221,16 @@ def a_watch_needs_no_cached_parents_and_no_rights_of_root(cluster):
     assert "only the mount" in ask_for_path(f"{mount.path}/z/b")
 
 
+def a_root_that_only_leads_to_an_export_is_not_silent(cluster):
+    writer, = start(cluster)
+    os.mkdir(f"{writer}/data")
+    cairn("changes", "on", f"{writer}/data")
+    cairn("export", "add", "/data", "--client", "*", "--master", cluster.masters())
+    cairn("export", "remove", "/", "--client", "*", "--master", cluster.masters())
+    mount = Mount(cluster, "watcher", "inotify")
+    wait_for("the warning", lambda: any("mount the directory of a list" in line for line in mount.events("mount.no_inotify")))
+
+
 def moves_keep_their_events_without_cached_parents(cluster):
     writer, mount = start_pair(cluster)
     for path in ("a/b/c", "old/parent/x", "inbox"):
@@ -265,4 +275,4 @@ def the_option_says_what_it_needs(cluster):
 if __name__ == "__main__":
     main([events_are_those_of_local_changes, programs_keep_their_names_and_mounts, no_replay_reaches_the_tree_through_kills_and_remounts,
           a_list_that_returns_repeats_no_events, a_watch_needs_no_cached_parents_and_no_rights_of_root, moves_keep_their_events_without_cached_parents,
-          the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)
+          a_root_that_only_leads_to_an_export_is_not_silent, the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)

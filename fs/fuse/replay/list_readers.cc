@@ -25,8 +25,9 @@ ForeignChange::Place place_of(InodeId directory, const std::string& path, bool h
   return {.directory = directory, .name = path.substr(path.rfind('/') + 1)};
 }
 
+// kReadOnly: the directory only leads to an export.
 bool is_refusal(ErrorCode code) {
-  return code == ErrorCode::kPermission || code == ErrorCode::kAccess;
+  return code == ErrorCode::kPermission || code == ErrorCode::kAccess || code == ErrorCode::kReadOnly;
 }
 
 bool is_below_any(std::string path, const std::set<std::string>& tops) {
