@@ -1,6 +1,7 @@
 #include "fs/fuse/replay/replay_queue.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace cairn {
@@ -28,13 +29,18 @@ std::optional<ReplayQueue::MergeKey> ReplayQueue::merge_key(const ForeignChange&
   return MergeKey(change.inode, change.kind, change.place.directory, change.place.name);
 }
 
-// Of two equal changes only the later one stays, so that busy files cannot delay all others.
+// Of equal changes only two stay, so that busy files cannot delay all others. The first one keeps its turn, and the
+// last one keeps the order of the file's events.
 void ReplayQueue::make_ready(ForeignChange change) {
   const uint64_t serial = change.serial;
   if (std::optional<MergeKey> key = merge_key(change)) {
-    uint64_t& latest = mergeable_[std::move(*key)];
-    if (latest > serial) return;
-    ready_.erase(std::exchange(latest, serial));
+    std::set<uint64_t>& equal = mergeable_[std::move(*key)];
+    equal.insert(serial);
+    if (equal.size() > 2) {
+      const uint64_t middle = equal.extract(std::next(equal.begin())).value();
+      if (middle == serial) return;
+      ready_.erase(middle);
+    }
   }
   ready_.emplace(serial, std::move(change));
 }
@@ -60,7 +66,11 @@ void ReplayQueue::add(ForeignChange change) {
 const ForeignChange* ReplayQueue::begin_next() {
   if (ready_.empty()) return nullptr;
   current_ = std::move(ready_.extract(ready_.begin()).mapped());
-  if (const std::optional<MergeKey> key = merge_key(*current_)) mergeable_.erase(*key);
+  if (const std::optional<MergeKey> key = merge_key(*current_)) {
+    const auto equal = mergeable_.find(*key);
+    equal->second.erase(current_->serial);
+    if (equal->second.empty()) mergeable_.erase(equal);
+  }
   return &*current_;
 }
 

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <unordered_set>
@@ -75,7 +76,7 @@ class ReplayQueue {
 
   std::map<uint64_t, ForeignChange> ready_;  // both by serial
   std::deque<ForeignChange> aside_;
-  std::map<MergeKey, uint64_t> mergeable_;  // serials in ready_
+  std::map<MergeKey, std::set<uint64_t>> mergeable_;  // serials in ready_
   std::optional<ForeignChange> current_;
   std::unordered_set<InodeId> watched_;
   uint64_t next_serial_ = 1;

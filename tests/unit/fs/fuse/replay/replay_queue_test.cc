@@ -57,15 +57,22 @@ TEST_F(ReplayQueueTest, NoEarlierChangeOfANameFollowsItsMove) {
   EXPECT_EQ(replayed(), "");
 }
 
-TEST_F(ReplayQueueTest, EachOfManyBusyFilesWaitsOnlyOnce) {
+TEST_F(ReplayQueueTest, EachOfManyBusyFilesWaitsOnlyTwice) {
   constexpr size_t kFiles = 2000;
   queue.scanned(0, {kInbox});
   for (size_t i = 0; i < 3 * kFiles; ++i)
     add(kInbox, std::to_string(i % kFiles).c_str(), ChangeKind::kWritten);
-  EXPECT_EQ(queue.ready(), kFiles);
+  EXPECT_EQ(queue.ready(), 2 * kFiles);
   EXPECT_TRUE(replayed().starts_with("0123"));
   add(kInbox, "0", ChangeKind::kWritten);
   EXPECT_EQ(replayed(), "0");
+}
+
+TEST_F(ReplayQueueTest, ARepeatedChangeKeepsItsTurn) {
+  queue.scanned(0, {kInbox});
+  for (const char* name : {"a", "b", "a", "c", "a"})
+    add(kInbox, name, ChangeKind::kWritten);
+  EXPECT_EQ(replayed(), "abca");
 }
 
 TEST_F(ReplayQueueTest, AGapReachesEachWatchAndMemoryIsBounded) {
@@ -75,7 +82,7 @@ TEST_F(ReplayQueueTest, AGapReachesEachWatchAndMemoryIsBounded) {
     add(kInbox, "w", ChangeKind::kWritten);
     add(kInbox, "w", ChangeKind::kClosed);
   }
-  EXPECT_EQ(replayed(), ".ww");
+  EXPECT_EQ(replayed(), ".wwww");
   for (size_t i = 0; i < ReplayQueue::kAsideMax; ++i)
     add(kStaging, "f");
   EXPECT_TRUE(queue.is_full());
