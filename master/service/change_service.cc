@@ -15,7 +15,8 @@ Result<void> map_reader(const ClientRights::ClientRef& client, ReadChangesReques
   request.for_all_users = request.for_all_users && request.user.admin && as && as->squash == ExportRule::Squash::kRoot;
   if (client) ClientRights::limit(*client, request.user);
   if (request.user.uid == kUnknownUser && !request.user.admin)
-    return Error(ErrorCode::kPermission, "this client's exports map you to different users: use another client");
+    return Error(ErrorCode::kPermission,
+                 "this client's exports map you to different users: use a client whose exports all map you alike");
   return {};
 }
 
