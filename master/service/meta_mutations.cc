@@ -10,6 +10,18 @@
 namespace cairn {
 
 namespace {
+constexpr Duration kLockPatience = std::chrono::milliseconds(500);  // see lock_inodes()
+constexpr Duration kBlockingMax = std::chrono::seconds(2);
+
+// A truncation or a clone.
+bool replaces_content(const Description& what) {
+  return !what.commits && !what.inodes.empty() && what.inodes[0].recall == RecallKind::kExclusive;
+}
+
+Error written_elsewhere(InodeId file) {
+  return {ErrorCode::kBusy, "another mount is changing inode " + to_string(file)};
+}
+
 bool lost_last_name(const MutationReply& reply, InodeId inode) {
   const Attributes& removed = reply.replaced.inode ? reply.replaced : reply.attributes;
   return removed.inode == inode && removed.nlink == 0;
@@ -148,8 +160,12 @@ Task<Result<void>> MetaMutations::prepare(const MutateRequest& request, const De
   // asking, and two such commits could wait for each other. Before the session relies on the pages being visible, it
   // takes the exclusive lease.
   if (what.commits && kept_.leases.asked_for_all(session, inode)) co_return sessions_.check(session);
-  able = co_await kept_.recalls.ask_all(prepared.change.id(), deadline);
-  if (!able) co_return able;
+  // The session may be unable to answer its own recall (see lock_inodes()), and the others may wait for that answer. An
+  // error then saves the session.
+  const bool may_block = replaces_content(what) && kept_.leases.asked_for_all(session, inode);
+  const TimePoint until = may_block ? std::min(deadline, core_.world().clock().now() + kBlockingMax) : deadline;
+  able = co_await kept_.recalls.ask_all(prepared.change.id(), until);
+  if (!able) co_return may_block ? written_elsewhere(inode) : able.error();
   for (const ChangedInode& changed : what.inodes) {
     if (changed.recall == RecallKind::kExclusive) able = co_await chunks_.wait_recovered(changed.inode, deadline);
     if (changed.recall == RecallKind::kReader)
@@ -195,7 +211,7 @@ Task<Result<std::vector<Touched>>> MetaMutations::find_and_lock(SessionId sessio
       if (reads ? holds : !(what.commits && holds)) touched.push_back(std::move(object));
     }
     if (touched.empty()) co_return touched;
-    locked = co_await objects_.lock_inodes(std::move(inodes), prepared.objects, deadline);
+    locked = co_await lock_inodes(session, what, std::move(inodes), prepared, deadline);
     if (!locked) co_return locked.error();
     prepared.losing = affected->losing;
     // If another session has got one of the directories exclusively, the names found there may be outdated.
@@ -204,6 +220,24 @@ Task<Result<std::vector<Touched>>> MetaMutations::find_and_lock(SessionId sessio
     for (const NameUse& name : what.names)
       kept_.turns.delay(name.directory);
     prepared.objects.inodes.clear();
+  }
+}
+
+// While a mount truncates a file or clones into it, the mount cannot write dirty pages of mappings, and so cannot
+// answer a recall. The lock's holder may be waiting for that answer. A truncation then goes first, and the mount
+// repeats a clone.
+Task<Result<void>> MetaMutations::lock_inodes(SessionId session, const Description& what, std::vector<InodeId> inodes,
+                                              Prepared& prepared, TimePoint deadline) {
+  const InodeId file = replaces_content(what) ? what.inodes[0].inode : InodeId();
+  for (;;) {
+    const bool may_be_recalled = file && (kept_.leases.holds(session, file) || kept_.leases.recalled(session, file));
+    const TimePoint until =
+        may_be_recalled ? std::min(deadline, core_.world().clock().now() + kLockPatience) : deadline;
+    const Result<void> locked = co_await objects_.lock_inodes(inodes, prepared.objects, until);
+    if (locked || until == deadline || !locked.failed_with(ErrorCode::kTimeout)) co_return locked;
+    if (!kept_.leases.asked_for_all(session, file)) continue;
+    const bool is_clone = what.inodes.size() > 1;
+    co_return is_clone ? Result<void>(written_elsewhere(file)) : Result<void>();
   }
 }
 

@@ -55,6 +55,8 @@ class MetaMutations {
   // changes to these names.
   Task<Result<std::vector<Touched>>> find_and_lock(SessionId session, const Description& what, Prepared& prepared,
                                                    TimePoint deadline);
+  Task<Result<void>> lock_inodes(SessionId session, const Description& what, std::vector<InodeId> inodes,
+                                 Prepared& prepared, TimePoint deadline);
   Task<Result<Affected>> find_affected(SessionId session, const Description& what, Prepared& prepared);
   void finish(SessionId session, const Description& what, ChangeId change, MutationReply& reply);
   Lease lease_of_directories(SessionId session, ChangeId change, const MutationReply& reply);

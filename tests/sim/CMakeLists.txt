@@ -66,6 +66,7 @@ cairn_test(sim_test
     hung_disk_test.cc
     judges_test.cc
     kernel_late_test.cc
+    kernel_mapped_test.cc
     kernel_names_test.cc
     kernel_renames_test.cc
     kernel_rules_test.cc

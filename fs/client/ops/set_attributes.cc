@@ -35,6 +35,17 @@ Task<Result<bool>> extend_locally(Client& client, Inode& inode, SetAttributesOp 
   Result<bool> extended = co_await writer.extend(op.size.value_or(0));
   co_return extended;
 }
+
+// Pauses the commits of a file. Without the exclusive lease, first commits the pages that a recall has written.
+Task<Result<Semaphore::Permit>> pause_commits(Client& client, Inode& inode) {
+  for (;;) {
+    Semaphore::Permit no_commits = co_await inode.writer()->pause_commits();
+    if (client.leases.exclusive(inode) || !inode.writer()->dirty()) co_return no_commits;
+    no_commits = {};
+    const Result<void> synced = co_await inode.writer()->sync();
+    if (!synced && inode.writer()->dirty()) co_return synced.error();
+  }
+}
 }  // namespace
 
 Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSystem::Changes changes) {
@@ -71,12 +82,17 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
     if (!reported) co_return reported.error();
   }
   if (changes.atime || changes.atime_now) co_await client.access_times.forget(id);
-  Semaphore::Permit no_commits;
+  Result<Semaphore::Permit> no_commits = Semaphore::Permit();
   std::optional<FileTime> written;
   bool sets_mtime = changes.mtime || changes.mtime_now;
   if (sets_mtime && inode.writer()) {
-    no_commits = co_await inode.writer()->pause_commits();
+    no_commits = co_await pause_commits(client, inode);
+    if (!no_commits) co_return no_commits.error();
+    // Only the exclusive holder's request goes first at the masters. Another request may wait there for a recall, and
+    // that recall for a commit of mapped pages. During a truncation, the kernel writes no pages.
+    const bool stays_paused = changes.size || (client.leases.exclusive(inode) && inode.writer()->uncommitted());
     written = inode.writer()->set_time_aside();
+    if (!stays_paused) no_commits = Semaphore::Permit();
   }
   // After a crash, writes come back with their own time. So a time that replaces theirs must be set again.
   const RequestId request = written && !changes.size && !done_before ? 0 : changes.request;

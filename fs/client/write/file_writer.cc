@@ -265,9 +265,12 @@ Task<Result<void>> FileWriter::allocate(uint64_t offset, uint64_t length, bool k
   co_return Result<void>();
 }
 
+// Never waits for the lease: a recall may need dirty pages, which the kernel holds back until this call returns.
 Task<Result<bool>> FileWriter::extend(uint64_t size) {
-  Result<Semaphore::Permit> lock = co_await lock_to_write(shared_.deadline());
+  Result<Semaphore::Permit> lock = co_await sender_.lock(shared_.deadline());
   if (!lock) co_return lock.error();
+  changes_.let_go_of_idle();
+  if (!lease_.may_write() || pending_.size_in_doubt() || pending_.end_unknown()) co_return false;
   // Setting the size that a file already has frees what fallocate reserved past its end, and st_blocks shows that.
   const bool stays = size == pending_.size();
   const bool reserved = inode_.attributes.allocated_bytes > block_above(size) ||
