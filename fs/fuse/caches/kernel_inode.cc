@@ -115,6 +115,7 @@ void KernelInode::size_told(uint64_t size) {
 
 void KernelInode::size_written(uint64_t end) {
   size_min_ = std::max(size_min_, end);
+  size_max_ = std::max(size_max_, end);
   if (size_ && end > *size_) size_told(end);
 }
 

@@ -131,8 +131,8 @@ TEST_F(KernelInodeTest, AShortReadLeavesTheSizeKnownOnlyIfItCannotChangeIt) {
   EXPECT_EQ(inode->size(), 100U);
   inode->read_ended(50);
   EXPECT_FALSE(inode->size());
-  attributes.size = 0;
-  inode->told(attributes, {});  // the kernel may ignore this answer
+  inode->size_written(8192);
+  inode->told(attributes, {});  // the kernel may ignore this smaller size
   inode->read_ended(200);
   EXPECT_FALSE(inode->size());
 }
