@@ -165,7 +165,8 @@ Task<Result<void>> MetaMutations::prepare(const MutateRequest& request, const De
   const bool may_block = replaces_content(what) && kept_.leases.asked_for_all(session, inode);
   const TimePoint until = may_block ? std::min(deadline, core_.world().clock().now() + kBlockingMax) : deadline;
   able = co_await kept_.recalls.ask_all(prepared.change.id(), until);
-  if (!able) co_return may_block ? written_elsewhere(inode) : able.error();
+  if (!able && may_block && kept_.leases.asked_for_all(session, inode)) co_return written_elsewhere(inode);
+  if (!able) co_return able;
   for (const ChangedInode& changed : what.inodes) {
     if (changed.recall == RecallKind::kExclusive) able = co_await chunks_.wait_recovered(changed.inode, deadline);
     if (changed.recall == RecallKind::kReader)

@@ -293,6 +293,9 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
     Error error = reply.error();
     if (error.code == ErrorCode::kOverload) obstacle = error.context;
     if (error.code == ErrorCode::kTimeout && !obstacle.empty()) error.context = obstacle;
+    // The masters refuse a blocked truncation before they look for the reply to an earlier attempt.
+    if (unknown && error.code == ErrorCode::kBusy && std::holds_alternative<SetAttributesOp>(request.op))
+      error.code = ErrorCode::kIo;
     unknown = unknown || error.code != ErrorCode::kSessionEnded;
     // A change belongs to its session. In another one, it would be a different change, and could be made twice.
     bool again = co_await may_retry(error, deadline, request.session);
