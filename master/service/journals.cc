@@ -113,6 +113,7 @@ std::vector<Removals::Hold> Journals::open_and_remove(SessionId session, const O
 
 void Journals::forget_gone(SessionId session, const Objects& objects, const MutationReply& reply) {
   std::set<InodeId> gone;  // candidates
+  std::set<InodeId> removed;
   auto refusal = reply.refusals.begin();
   for (size_t i = 0; i < objects.size(); ++i) {
     if (objects[i].made) gone.insert(objects[i].made);
@@ -120,18 +121,18 @@ void Journals::forget_gone(SessionId session, const Objects& objects, const Muta
     if (refused) {
       ++refusal;
     } else {
+      removed.insert(objects[i].losing);
       for (const ChangedInode& changed : objects[i].inodes)
         gone.insert(changed.inode);
     }
   }
-  // Shortly after a change of leaders, some sessions have not reported their open files yet.
-  const bool holders_known = sessions_.all_reclaimed();
+  const bool has_trash = core_.machine().counters().trees.trash_entries > 0;
   bool lowered = false;
   for (InodeId inode : gone) {
-    const Attributes* left = find_touched(reply, inode);
-    // Sessions that still use it recall this session's lease as usual.
-    if (left && (left->nlink > 0 || !holders_known || !open_files_.holders(inode).empty())) continue;
+    if (find_touched(reply, inode) != nullptr) continue;
     open_files_.close(session, inode);
+    // The session is not told of its lease's end. So a file that may return from the trash keeps its lease.
+    if (has_trash && removed.contains(inode)) continue;
     lowered = leases_.lower(session, inode, false) || lowered;
   }
   if (lowered) recalls_.lowered();

@@ -39,7 +39,7 @@ class Journals {
   // Replaces entries that change something without the exclusive lease by operations that the machine refuses.
   void refuse(SessionId session, Objects& objects, JournalOp& journal);
   std::vector<Removals::Hold> open_and_remove(SessionId session, const Objects& objects, JournalOp& journal);
-  // Removes leases on inodes that are gone, were not created, or are used only by other sessions.
+  // Removes leases on inodes that are gone for good, or were not created.
   void forget_gone(SessionId session, const Objects& objects, const MutationReply& reply);
 
   MasterCore& core_;

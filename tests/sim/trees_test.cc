@@ -351,6 +351,24 @@ TEST_F(Trees, AClosedFileThatIsRemovedInAJournalIsFreedOutsideTheTrash) {
   EXPECT_EQ(cluster_->master_server()->machine().counters().orphans, 0U);
 }
 
+// The mount counts on its exclusive lease, so the masters must not end that lease when the file enters the trash.
+TEST_F(Trees, AFileThatReturnsFromTheTrashAcceptsLocalChanges) {
+  with_journals_ = true;
+  start();
+  change(SetTreeOp{.trash_ms = 600'000});
+  simulator().run_for(2s);
+  const InodeId own = on<Entry>(0, [&](FS& fs) { return fs.make_directory(top_, "d", 0755, {}); })->attributes.inode;
+  ASSERT_TRUE(on<void>(0, [&](FS& fs) { return write_file_in(fs, own, "a", "x"); }));
+  const InodeId file = find(0, "d/a");
+  ASSERT_TRUE(on<void>(0, [&](FS& fs) { return fs.unlink(own, "a"); }));
+  change(RestoreTrashOp{.directory = top_, .inode = file, .new_parent = own, .new_name = "a", .user = {.admin = true}});
+  ASSERT_TRUE(on<AttributesView>(0, [&](FS& fs) { return fs.get_attributes(file); }));
+  ASSERT_TRUE(set(0, file, {.mode = 0600}));
+  const Result<AttributesView> seen = on<AttributesView>(1, [&](FS& fs) { return fs.get_attributes(file); });
+  ASSERT_TRUE(seen);
+  EXPECT_EQ(seen->attributes.mode, 0600U);
+}
+
 TEST_F(Trees, AnIdleMountReturnsItsPartOfAQuota) {
   start();
   change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});

@@ -367,7 +367,7 @@ Task<Result<void>> Committer::commit(Kind kind, Written written, bool seal, Time
 }
 
 // Under the lease, the commit goes through the journal: in order with this mount's other changes, and with many files
-// in one message. The leader ends the lease of a removed file without notice when it is no longer open.
+// in one message. The leader ends the lease of a removed file without notice when the file is gone.
 Task<Result<MutationReply>> Committer::send(Kind kind, CommitOp op, TimePoint until) {
   const bool by_journal = has_lease() && shared_.journal.usable() && (inode_.attributes.nlink > 0 || open_());
   const bool urgent = kind != Kind::kBackground || mutex_.waiting() > 0 || sender_.writer_waits();
