@@ -233,7 +233,8 @@ Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request,
   if (!recovered) co_return recovered.error();
   Result<Attributes> attributes = co_await attributes_of(request.inode);
   if (!attributes) {
-    if (leases_.lower(request.session, request.inode, false)) recalls_.lowered();
+    // The session still counts on a lease that it had before, and the file may return from the trash.
+    if (!holds && leases_.lower(request.session, request.inode, false)) recalls_.lowered();
     co_return attributes.error();
   }
   reply.attributes = *attributes;
