@@ -132,7 +132,8 @@ class RealPages(unittest.TestCase):
 
     def test_the_headline_has_the_figures_of_the_table(self):
         readme, results = self.readme, self.results
-        files, mib = re.search(r"creates (\S+) files of 4 KiB .*? and writes (\S+) MiB/s", " ".join(readme.split())).groups()
+        headline = r"creates (\S+) files of 4 KiB per second \(four programs, no `fsync`\) and writes (\S+) MiB/s"
+        files, mib = re.search(headline, " ".join(readme.split())).groups()
         self.assertIn(f"| the same, four programs | files/s | {files} |", results)
         self.assertEqual(2, results.count(f"| write a large file | MiB/s | {mib} |"))
 
