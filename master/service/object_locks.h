@@ -1,5 +1,6 @@
 // ObjectLocks: only one operation at a time may create, remove or rename a name, or change an inode. So what the leader
-// finds out about them still holds when the command is applied.
+// finds out about them still holds when the command is applied. MetaMutations lets a few operations go first
+// (docs/decisions/007-recalls.md).
 //
 // An answer to a recall must never need these locks, because an operation that holds them may be waiting for it. Loop
 // thread only.

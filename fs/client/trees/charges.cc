@@ -14,7 +14,7 @@ using Charge = Escrow::Charge;
 Task<void> sync_if_uncommitted(Inode* inode) {
   if (!inode || !inode->writer() || !inode->writer()->uncommitted()) co_return;
   Using use(*inode);
-  (void)co_await inode->writer()->sync();  // the file's handles get the error
+  (void)co_await inode->writer()->sync();  // open handles get the error; otherwise it is only logged
 }
 
 // The commits of the file are paused during these operations. A closed gate waits for commits, so they must not wait

@@ -79,7 +79,7 @@ class FileWriter {
   // extends at least to the end of the range. Always updates the file's times.
   Task<Result<void>> allocate(uint64_t offset, uint64_t length, bool keep_size, const StillWanted& wanted);
   // Extends the file to `size` bytes with the next commit. False: the file would shrink, or keep its size and lose
-  // reserved space. Nothing has changed then, and the masters must set the size.
+  // reserved space, or the lease permits no write now. Nothing has changed then, and the masters must set the size.
   Task<Result<bool>> extend(uint64_t size);
   // Frees the data that a truncation has cut off in the chunk at `index`, and begins the commit. Changes neither
   // content nor times. Waits only a few seconds, and not for the lease: kBusy without it.
