@@ -89,6 +89,7 @@ struct ActivityReply {
   disks @4 :List(LoadRow);
   mountsTotal @5 :UInt32;
   mountsNotReported @6 :UInt32;
+  ownOnly @7 :Bool;               # only from a mount: it has left out the calls of other users
 }
 
 struct TraceRequest {
@@ -109,4 +110,5 @@ struct TraceReply {
   more @1 :Bool;                  # ask again immediately
   lost @2 :UInt64;                # calls that were dropped since the previous request, because the reader was slow
   began @3 :Bool;                 # the mount did not know this reader
+  ownOnly @4 :Bool;               # as in ActivityReply
 }

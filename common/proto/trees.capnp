@@ -123,6 +123,13 @@ struct TreeInfoRequest {
   ownOnly @6 :Bool;               # with `claims`: only those of the mount that asks
 }
 
+struct SnapshotsAbove {
+  # Counts for all directories above one, including those that the caller cannot see. So it has no names.
+
+  snapshots @0 :UInt32;
+  schedules @1 :UInt32;
+}
+
 struct TreeInfoReply {
   trashMs @0 :UInt64;             # own or inherited, and within the limit
   ownerSnapshots @1 :Bool;
@@ -142,6 +149,8 @@ struct TreeInfoReply {
   rests @15 :Bool;                # the directory is in a mirror, so its trash time and its schedule do not act
   hasLockMaxMs @16 :Bool;         # false: the master or the mount is older than 0.6.0, and would ignore locks
   lockMaxMs @17 :UInt64;          # snapshots.lock_max of the leader
+  above @18 :SnapshotsAbove $optional;  # null in later pages, or if the master or the mount is older than 0.7.0
+  restriction @19 :Data;          # names the export or mount option that takes rights from this user; empty: none does
 }
 
 struct LockedSnapshot {
@@ -228,6 +237,8 @@ struct ListTrashReply {
   parents @2 :List(TrashEntry);
   # The other removed directories: those of other users, and those that were restored. Entries may have been in them.
   # They have only `inode`, `directory`, `parent`, `removed`, `removal`, and the `path` "." if `parent` replaces them.
+  hasAllUsers @3 :Bool;           # false: the master or the mount is older than 0.7.0
+  allUsers @4 :Bool;              # the user is an administrator, so `entries` has those of all users
 }
 
 # ---------------------------------------------------------------- usage and quotas
