@@ -300,6 +300,7 @@ struct MasterStatusReply {
   stalled @21 :Bool;              # it lacks entries, and has applied none for seconds, or has just started
   stopping @22 :Bool;             # it is shutting down
   machine @23 :Text;              # the same for all servers on one kernel; empty: a master up to 0.4.0
+  now @24 :Int64;                 # its wall clock; 0: a master up to 0.6.0
 }
 
 struct AddMasterRequest {
