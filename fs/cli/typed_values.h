@@ -14,8 +14,8 @@
 
 namespace cairn {
 
-// An age such as "2h", or "2026-12-25", "2026-12-25 18:00[:00]" in local time, or the same with "T" and "Z" in UTC.
-// Returns nanoseconds since 1970.
+// An age such as "2h"; a date with an optional time, which is local unless "Z", "UTC" or an offset follows (this
+// includes RFC 3339); or a snapshot's name, such as "auto-2026-12-25T18-00-00Z". Returns nanoseconds since 1970.
 Result<int64_t> parse_typed_time_ns(std::string_view text, int64_t now_ns);
 // A duration such as "2min", as a whole number of `unit`s from 1 to `max`. A number without a unit counts `unit`s.
 Result<uint32_t> parse_duration_in(std::chrono::milliseconds unit, uint32_t max, std::string_view text);

@@ -180,6 +180,10 @@ class RateListener {
   virtual void limits_exist(bool exist) = 0;
   // The mount is being frozen.
   virtual void release_waiting() = 0;
+  // The lowest limit on bytes that applies to a file or directory; UINT64_MAX: none.
+  virtual uint64_t bytes_per_second(InodeId inode) = 0;
+  // Counts bytes for which no call waits. Later calls wait longer instead.
+  virtual void charge_bytes(InodeId inode, uint64_t bytes) = 0;
 };
 
 // What the kernel knows about operations, for lists of changes (fs/fuse/callers).

@@ -197,6 +197,8 @@ class MasterLink final : public ChunkMaster {
   // As of the last renewal.
   bool has_rate_limits() const { return has_rate_limits_; }
   void set_rate_listener(const std::weak_ptr<RateListener>& listener);
+  // Null while no limits exist.
+  std::shared_ptr<RateListener> rate_listener() const { return has_rate_limits_ ? rate_listener_.lock() : nullptr; }
   void release_limited_calls();
   Task<Result<RatesReply>> rates_of(std::vector<InodeId> inodes);
 

@@ -81,6 +81,8 @@ class FileReader {
   // Null: there is no memory for it, or it was requested before.
   FetchedPieces::PiecePtr add_piece(uint64_t offset, uint32_t size);
   Task<void> fetch_piece(FetchedPieces::PiecePtr piece);
+  // Charges the rate limits for data that was read ahead and dropped. Programs may still read `kept_bytes`.
+  void charge_unread(uint64_t kept_bytes);
   // Up to `size` bytes; empty if they must be read from a replica.
   Task<Buffer> take_fetched(FetchedPieces::PiecePtr piece, uint64_t offset, uint32_t size);
   // `ahead` is the piece that will get the data; null: a program waits for it.

@@ -21,6 +21,7 @@ class RateBucket {
   static constexpr Duration kDebtMax = std::chrono::seconds(60);
 
   bool is_limited() const { return per_second_ != 0; }
+  uint64_t per_second() const { return per_second_; }
   bool has_debt(TimePoint now) const { return paid_at_ > now; }
 
   // 0: no limit. The debt is paid at the new rate.

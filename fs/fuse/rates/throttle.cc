@@ -48,6 +48,14 @@ void Throttle::limits_exist(bool exist) {
   rates_.clear();
 }
 
+uint64_t Throttle::bytes_per_second(InodeId inode) {
+  uint64_t lowest = UINT64_MAX;
+  for (const std::shared_ptr<RateBuckets>& buckets : rates_.of(inode, tasks_.clock().now())) {
+    if (buckets->bytes.is_limited()) lowest = std::min(lowest, buckets->bytes.per_second());
+  }
+  return lowest;
+}
+
 // ---------------------------------------------------------------- calls
 
 Task<void> Throttle::change(Reply* reply, InodeId inode, uint64_t count) {

@@ -44,7 +44,7 @@ class Throttle final : public RateListener {
 
   // For calls that must not wait. Later calls wait longer instead.
   void charge_change(InodeId inode);
-  void charge_bytes(InodeId file, uint64_t bytes);
+  void charge_bytes(InodeId file, uint64_t bytes) override;
   // For dirty pages of a mapping. They may be newer than a waiting WRITE of the file, so that one begins first.
   Task<void> write_back(InodeId file, uint64_t bytes);
   // For a new file without a name, which the kernel does not keep in its directory.
@@ -52,6 +52,7 @@ class Throttle final : public RateListener {
 
   void limits_exist(bool exist) override;
   void release_waiting() override;
+  uint64_t bytes_per_second(InodeId inode) override;
 
  private:
   struct Cost {
