@@ -58,6 +58,27 @@ TEST_F(Kernels, ASyncOfTheMountIncludesStores) {
   EXPECT_EQ("new", read(1, open(1, "/file")));
 }
 
+// The page is read and written back while the paused master holds the call up.
+TEST_F(Kernels, ReservingSpaceKeepsStores) {
+  start(settings());
+  constexpr uint64_t kSize = kMiB, kStoreAt = kSize / 2;
+  const SimKernel::FilePtr theirs = open(1, "/x");
+  ASSERT_EQ(0, run(1, kernel(1).ftruncate(theirs, kSize)));
+  const SimKernel::FilePtr reserving = open(0, "/x", O_RDWR), mapped = open(0, "/x", O_RDWR);
+  (void)read(0, mapped, 0, 1);
+  ASSERT_EQ(0, run(0, kernel(0).fstat(mapped)).error);
+  cluster_->master().pause();
+  const auto reserved = begin(0, kernel(0).allocate(reserving, 0, 2 * kSize));
+  cluster_->simulator().run_for(10ms);
+  ASSERT_EQ(0, run(0, kernel(0).store(mapped, kStoreAt, "stored")));
+  const auto closed = begin(0, kernel(0).close(mapped));
+  cluster_->simulator().run_for(10ms);
+  ASSERT_FALSE(reserved->has_value());
+  cluster_->master().resume();
+  ASSERT_TRUE(cluster_->simulator().run_until([&] { return *reserved == 0 && *closed == 0; }, 5s));
+  EXPECT_EQ("stored", read(1, theirs, kStoreAt, 6));
+}
+
 TEST_F(Kernels, ASyncOfTheMountReportsStoresThatWereLostWithTheSession) {
   start(settings());
   const SimKernel::FilePtr file = open(0, "/file");

@@ -126,6 +126,7 @@ class SimKernel final : public KernelDevice {
   Task<Sys<std::string>> read(FilePtr file, uint64_t offset, uint64_t size);
   // Appends if the file was opened with O_APPEND. Returns the number of bytes written.
   Task<Sys<uint64_t>> write(FilePtr file, uint64_t offset, std::string data);
+  Task<int> allocate(FilePtr file, uint64_t offset, uint64_t size);  // posix_fallocate(3)
   Task<int> fsync(FilePtr file);
   // Through a shared mapping. Does not read past the end of the file (SIGBUS).
   Task<Sys<std::string>> load(FilePtr file, uint64_t offset, uint64_t size);

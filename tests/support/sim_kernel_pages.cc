@@ -285,6 +285,17 @@ Task<Sys<uint64_t>> SimKernel::write_direct(FilePtr file, uint64_t offset, std::
   co_return Sys<uint64_t>{.error = answer.error, .value = answer.error == 0 ? size : 0};
 }
 
+Task<int> SimKernel::allocate(FilePtr file, uint64_t offset, uint64_t size) {
+  co_await pause();
+  const InodePtr inode = file->inode;
+  const RwLock::Hold lock = co_await RwLock::exclusive(inode->lock);
+  inode->size_unstable = true;
+  const fuse_fallocate_in range{.fh = file->handle, .offset = offset, .length = size};
+  const Answer answer = co_await ask(FUSE_FALLOCATE, inode->number, bytes_of(range));
+  written(*inode, answer.error == 0 ? offset + size : 0);
+  co_return answer.error;
+}
+
 Task<Sys<uint64_t>> SimKernel::write(FilePtr file, uint64_t offset, std::string data) {
   co_await pause();
   InodePtr inode = file->inode;

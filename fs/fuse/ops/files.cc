@@ -418,18 +418,19 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
   }
   auto change = zero ? FileSystem::RangeChange::kZero : FileSystem::RangeChange::kAllocate;
   if (mode == kPunch) change = FileSystem::RangeChange::kPunch;
-  // Treated like a WRITE of whole pages, because a concurrent READ may return older data. The kernel itself drops the
-  // pages after the answer.
-  PageTraffic::Write write(inode->traffic(), {offset, offset + length}, mount.clock.now(), WriteWay::kDirect);
+  // Zeroing counts as a WRITE of whole pages, because a concurrent READ may return older data. The kernel itself drops
+  // the pages after the answer. Reserving changes no byte, so it must not count: write_stored() would skip its range.
+  std::optional<PageTraffic::Write> write;
+  if (zero) write.emplace(inode->traffic(), ByteRange{offset, offset + length}, mount.clock.now(), WriteWay::kDirect);
   Result<void> done = co_await mount.file_system.change_range(handle, change, offset, length, keep_size, wanted);
   inode->attributes_change();
   if (done && !keep_size) co_await prepare_extension(mount, inode, offset + length);
-  if (zero && write.was_read()) co_await drop_pages_behind(mount, inode, &write);
+  if (write && write->was_read()) co_await drop_pages_behind(mount, inode, &*write);
   if (done && !keep_size) inode->size_written(offset + length);
   std::optional<KernelInode::Dropping> dropping;
   if (!done) dropping.emplace(*inode);
   bool known = reply.result(done);
-  write.answered();
+  write.reset();
   if (done && known) co_return;
   // Part of the change may be done, but the kernel still has the previous pages and size.
   co_await mount.notifier.drop_pages(inode);
