@@ -225,6 +225,11 @@ uint64_t Client::take_fetched_bytes(InodeId id, uint64_t bytes_max) {
   return inode && inode->reader() ? inode->reader()->take_fetched_bytes(bytes_max) : 0;
 }
 
+bool Client::is_open(InodeId id) const {
+  const Inode* inode = inodes.find(id);
+  return inode != nullptr && inode->has_handles();
+}
+
 bool Client::is_open_for_writing(InodeId id) const {
   const Inode* inode = inodes.find(id);
   return inode != nullptr && inode->writer() != nullptr && inode->writer()->open();

@@ -201,6 +201,7 @@ class Client final : public FileSystem {
   void set_kernel_caches(KernelCaches* caches) override { view.set_kernel(caches); }
   void kernel_is_served() override;
   bool has_lease(InodeId inode) const override;
+  bool is_open(InodeId inode) const override;
   bool is_open_for_writing(InodeId inode) const override;
   bool began_earlier(RequestId request) const override { return effects.has_earlier(request); }
   bool answering(RequestId request) override {

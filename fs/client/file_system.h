@@ -364,6 +364,8 @@ class FileSystem {
   virtual Task<void> release_locks(HandleId handle, uint64_t owner) = 0;
   // Whether programs on this mount have locked the inode. If so, every close of its descriptors must be reported.
   virtual bool has_locks(InodeId inode) const = 0;
+  // Whether a program on this mount has the file open or mapped.
+  virtual bool is_open(InodeId /*inode*/) const { return false; }
   virtual bool is_open_for_writing(InodeId /*inode*/) const { return false; }
   // The kernel no longer knows the inode, and caches nothing of it.
   virtual void forget(InodeId inode) = 0;

@@ -242,6 +242,52 @@ TEST_F(Kernels, AReadSeesAnAppendWhileTheNextOneBegins) {
   }
 }
 
+TEST_F(Kernels, AMappingHasTheSizeThatFstatHasReturned) {
+  SimKernelSettings late = settings();
+  late.late_max = 150ms;
+  late.late_one_in = 1;
+  start({late, settings()});
+  const SimKernel::FilePtr theirs = open(1, "/x"), ours = open(0, "/x", O_RDONLY);
+  for (uint64_t size = 0; size < 20'000; size += 2000) {
+    write(1, theirs, size, std::string(1000, 'a'));
+    const uint64_t answers = kernel(0).answers();
+    const auto asked = begin(0, kernel(0).fstat(ours));
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return kernel(0).answers() > answers; }, 2s));
+    write(1, theirs, size + 1000, std::string(1000, 'b'));
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return asked->has_value(); }, 2s));
+    EXPECT_EQ("a", run(0, kernel(0).load(ours, (*asked)->value.size - 1, 1)).value) << size;
+  }
+}
+
+// An answer with a new size would wait for the last page, and then clear what its READ has brought past that size.
+TEST_F(Kernels, AStatDuringAReadOfTheLastPageClearsNothing) {
+  start(settings());
+  for (int i = 0; i < 40; ++i) {
+    const std::string path = "/x" + std::to_string(i);
+    const SimKernel::FilePtr theirs = open(1, path);
+    write(1, theirs, 0, "aaaa");
+    const SimKernel::FilePtr ours = open(0, path, O_RDONLY);
+    write(1, theirs, 4, "bbbb");
+    const auto asked = begin(0, i % 2 == 0 ? kernel(0).fstat(ours) : kernel(0).stat(path));
+    cluster_->simulator().run_for(i * 100us);
+    const auto loaded = begin(0, kernel(0).load(ours, 0, 4));
+    write(1, theirs, 8, "cccc");
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return asked->has_value() && loaded->has_value(); }, 2s));
+    EXPECT_EQ("aaaabbbbcccc", read(0, ours)) << i;
+  }
+}
+
+// A notice would make the kernel ignore the answer with the new mode.
+TEST_F(Kernels, AGrowingFileGetsItsNewMode) {
+  start(settings());
+  const SimKernel::FilePtr theirs = open(1, "/x"), ours = open(0, "/x", O_RDONLY);
+  ASSERT_EQ(0, run(1, kernel(1).chmod("/x", 0600)));
+  write(1, theirs, 0, "aaaa");
+  const uint64_t ignored = SimKernel::put_away(ours);
+  EXPECT_EQ(0600U, run(0, kernel(0).fstat(ours)).value.mode & 0777);
+  EXPECT_EQ(ignored, SimKernel::put_away(ours));
+}
+
 // A mount returns a lease after several recalls without a use. It gets no recall for the next write.
 TEST_F(Kernels, WrittenPagesAreDroppedWithTheLease) {
   start(settings());

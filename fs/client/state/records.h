@@ -225,6 +225,7 @@ struct KeptKernelInode {
     kOwnerKnown = 4,
     kMayBeLost = 8,    // KernelInode::may_be_lost()
     kCoversName = 16,  // KernelInode::covers_a_name()
+    kModeKnown = 32,   // the kernel certainly has `mode`
   };
   uint64_t inode = 0;
   uint64_t lookups = 0;
@@ -233,7 +234,7 @@ struct KeptKernelInode {
   uint32_t uid = 0;
   uint32_t gid = 0;
   uint32_t mapping_handles = 0;
-  uint16_t mode = 0;  // of a directory
+  uint16_t mode = 0;  // up to 0.6.0 only of a directory
   uint8_t type = 0;   // FileType
   uint8_t flags = 0;
 };

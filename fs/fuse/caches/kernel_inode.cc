@@ -62,7 +62,7 @@ void KernelInode::told(const Attributes& attributes, Duration time) {
   size_max_ = std::max(size_max_, attributes.size);
   // If the kernel already has this size, its last page keeps the data past the size.
   read_end_ = std::min(read_end_, all_.pages_.whole_pages({0, attributes.size}).end);
-  owner_told({.uid = attributes.uid, .gid = attributes.gid});
+  permissions_told(attributes);
   if (attributes.type == FileType::kDirectory) directory().told = attributes;
   if (directory_ && attributes.nlink > 0 && !lookup_error()) directory_->may_be_lost = false;
   if (time > Duration::zero()) {
@@ -178,7 +178,15 @@ std::optional<KernelInode::Setattr> KernelInode::setattr_before(uint64_t size) c
 
 // ---------------------------------------------------------------- its owner
 
-void KernelInode::owner_told(Ownership owner) {
+bool KernelInode::has_permissions_of(const Attributes& attributes) const {
+  const Ownership owner{.uid = attributes.uid, .gid = attributes.gid};
+  return owners_.known() && owners_.last == owner && !owners_.mode_in_doubt && owners_.mode == attributes.mode;
+}
+
+void KernelInode::permissions_told(const Attributes& attributes) {
+  if (owners_.last && owners_.mode != attributes.mode) owners_.mode_in_doubt = true;
+  owners_.mode = static_cast<uint16_t>(attributes.mode);
+  const Ownership owner{.uid = attributes.uid, .gid = attributes.gid};
   const std::optional<Ownership> previous = std::exchange(owners_.last, owner);
   if (!previous || previous == owner) return;
   std::erase(owners_.earlier, owner);
@@ -190,8 +198,8 @@ void KernelInode::owner_told(Ownership owner) {
 }
 
 void KernelInode::owner_applied() {
-  if (owners_.known() || all_.clock_.now() < old_owner_until_) return;
-  owners_ = {.last = owners_.last};
+  if ((owners_.known() && !owners_.mode_in_doubt) || all_.clock_.now() < old_owner_until_) return;
+  owners_ = {.last = owners_.last, .mode = owners_.mode};
   keep();
 }
 
@@ -421,12 +429,13 @@ void KernelInode::keep() {
                        .uid = owner.uid,
                        .gid = owner.gid,
                        .mapping_handles = mapping_handles_,
-                       .mode = static_cast<uint16_t>(directory_ ? directory_->told.mode : 0),
+                       .mode = owners_.mode,
                        .type = static_cast<uint8_t>(type_)};
   if (may_have_pages()) kept.flags |= KeptKernelInode::kPages;
   const bool has_unknown_tail = cleared_end_ != 0 || (size_min_ != 0 && read_end_ > size_min_);
   if (dropping() || has_unknown_tail) kept.flags |= KeptKernelInode::kDropping;
   if (owners_.known()) kept.flags |= KeptKernelInode::kOwnerKnown;
+  if (!owners_.mode_in_doubt) kept.flags |= KeptKernelInode::kModeKnown;
   if (directory_ && directory_->may_be_lost) kept.flags |= KeptKernelInode::kMayBeLost;
   if (covers_a_name()) kept.flags |= KeptKernelInode::kCoversName;
   if (is_directory()) return all_.memory_->put(record_, kept, std::string(bytes_of_record(parent_.value)) + name_);
@@ -439,7 +448,9 @@ void KernelInode::restore(const KeptKernelInode& kept, std::string_view tail) {
   several_names_ = true;  // as far as this process knows
   attributes_until_ = TimePoint(Tenths(kept.attributes_until));
   owners_ = {.last = Ownership{.uid = kept.uid, .gid = kept.gid},
-             .incomplete = (kept.flags & KeptKernelInode::kOwnerKnown) == 0};
+             .incomplete = (kept.flags & KeptKernelInode::kOwnerKnown) == 0,
+             .mode = kept.mode,
+             .mode_in_doubt = (kept.flags & KeptKernelInode::kModeKnown) == 0};
   if ((kept.flags & KeptKernelInode::kPages) != 0) pages_ = ++all_.moment_;
   drop_inherited_ = (kept.flags & KeptKernelInode::kDropping) != 0;
   if ((kept.flags & KeptKernelInode::kCoversName) != 0)

@@ -139,16 +139,20 @@ class KernelInode {
 
   // ---------------------------------------------------------------- its owner
 
-  // The kernel checks permissions against its own copy of the owner. It ignores an answer that a change has overtaken,
-  // so after an answer with a new owner it may still have the previous one.
+  // The kernel checks permissions against its own copy of the owner and the mode. It ignores an answer that a change
+  // has overtaken, so after an answer with new ones it may still have the previous ones.
   struct Owners {
     static constexpr size_t kEarlierMax = 64;
     std::optional<Ownership> last;   // in the newest answer
     bool incomplete = false;         // the kernel may also have an owner that `earlier` lacks
     std::vector<Ownership> earlier;  // the others that the kernel may still have
+    uint16_t mode = 0;               // in the newest answer
+    bool mode_in_doubt = false;      // the kernel may still have another mode
     bool known() const { return last && earlier.empty() && !incomplete; }
   };
   const Owners& owners() const { return owners_; }
+  // Whether the kernel certainly has this owner and mode.
+  bool has_permissions_of(const Attributes& attributes) const;
   // The newest answer was to a SETATTR. The kernel never ignores these.
   void owner_applied();
   // The same for an answer to LINK, or to a CREATE that found the file. But the kernel may apply it after a newer one.
@@ -299,7 +303,7 @@ class KernelInode {
     TimePoint owner_until{};
     TimePoint last() const { return std::max({names_until, content_until, owner_until}); }
   };
-  void owner_told(Ownership owner);
+  void permissions_told(const Attributes& attributes);
   void set_place(InodeId directory, std::string_view name);
   void remove_place(InodeId directory, std::string_view name);
   void unlist(const Place& place);

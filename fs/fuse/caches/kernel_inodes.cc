@@ -36,7 +36,7 @@ void KernelInodes::set_root(InodeId root) {
   root_ = &find_or_add(root);
   root_->lookups_ = 1;
   root_->type_ = FileType::kDirectory;
-  root_->owner_told({});  // the kernel creates the root before it asks
+  root_->permissions_told({});  // the kernel creates the root before it asks
 }
 
 KernelInode& KernelInodes::find_or_add(InodeId inode) {

@@ -1,8 +1,8 @@
 // SizeNotices gives the kernel the size of a file that another mount has extended.
 //
-// Before a read passes the end of a file, the kernel sends GETATTR. It ignores the answer if an invalidation, a write
-// or another answer overtakes it, and the read then stops at the old end. The kernel never ignores a notice
-// (Notification::Kind::kSize), so the mount sends one before that answer.
+// The kernel ignores the answer to GETATTR if an invalidation, a write or another answer overtakes it. A read then
+// stops at the old end, and a mapping gets SIGBUS there. The kernel never ignores a notice (Notification::Kind::kSize),
+// so the mount sends one before that answer.
 //
 // Event-loop thread only.
 #pragma once

@@ -56,7 +56,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
   }
   if (mount.moves.must_wait(reply.caller())) co_await mount.moves.wait_for_move(reply.caller());
   Result<AttributesView> view = co_await mount.file_system.get_attributes(inode);
-  uint64_t end = needs_end ? kFileEnd : 0;  // the size that the kernel must have; later growth does not count
+  uint64_t end = kFileEnd;  // the size that a read needs, or 0 after a notice; later growth does not count
   for (int setattrs = 0; view;) {
     InodeRef known = mount.inodes.get(inode);
     const std::optional<KernelInode::Setattr> late = known->setattr_before(view->attributes.size);
@@ -65,6 +65,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
       view->valid_for = {};
     }
     const uint64_t size = view->attributes.size;
+    const bool needs_notice = end > 0 && mount.answers.needs_size_notice(*known, view->attributes);
     end = std::min(end, size);
     if (known->cleared_end() != 0) {
       co_await drop_cleared_page(mount, known);  // a larger size would reveal its zeros
@@ -74,8 +75,13 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
       ++setattrs;
     } else if (std::optional<KernelInode::Link> link = known->link_before(size)) {
       co_await mount.notifier.wait_for_link(known, *link);
-    } else if (end > 0 && known->may_end_before(end)) {
+    } else if (needs_notice || (needs_end && end > 0 && known->may_end_before(end))) {
       const bool extended = co_await mount.notifier.sizes().extend(known, size);
+      if (extended && needs_notice && !known->may_end_before(size)) {
+        // The kernel only passes this answer to its caller, which must not see a larger size than the kernel has.
+        reply.attributes({.attributes = view->attributes});
+        co_return;
+      }
       if (extended) end = 0;
     } else {
       break;

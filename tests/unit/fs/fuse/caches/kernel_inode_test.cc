@@ -177,6 +177,20 @@ TEST_F(KernelInodeTest, KnowsWhichOwnerTheKernelHas) {
   EXPECT_FALSE(inode->owners().known());
 }
 
+TEST_F(KernelInodeTest, ANewModeIsInDoubtUntilAnAnswerThatTheKernelCannotIgnore) {
+  Attributes attributes = file(kD);
+  const InodeRef inode = tell(attributes);
+  EXPECT_TRUE(inode->has_permissions_of(attributes));
+  attributes.mode = 0600;
+  EXPECT_FALSE(inode->has_permissions_of(attributes));
+  inode->told(attributes, 0s);
+  EXPECT_FALSE(inode->has_permissions_of(attributes));
+  inode->owner_applied();
+  EXPECT_TRUE(inode->has_permissions_of(attributes));
+  attributes.gid = 1;
+  EXPECT_FALSE(inode->has_permissions_of(attributes));
+}
+
 TEST_F(KernelInodeTest, RemembersALimitedNumberOfEarlierOwners) {
   Attributes attributes = file(kD);
   InodeRef inode = tell(attributes);
