@@ -144,9 +144,12 @@ Task<Result<void>> MountProcess::start() {
   ::prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);  // ignores a missing permission: the flag is optional
   Result<void> done = open_memory();
   if (!done) co_return done;
-  // The kernel may still apply answers of the previous process, which this process does not know and must not overtake.
+  // This process must not overtake the previous one's last answers to SETATTR or LINK, and does not know their files.
   // The wait cannot come later: a connected client may need to drop the kernel's pages at any time.
-  if (options_.succession) (void)co_await tasks_.sleep_until(options_.succession->since + KernelInode::kTakenWithin);
+  if (options_.succession) {
+    const TimePoint at_most = options_.succession->since + KernelInode::kTakenWithin;
+    (void)co_await tasks_.sleep_until(std::min(options_.client.memory->late_answers_until(), at_most));
+  }
   Result<std::unique_ptr<FileSystem>> connected = co_await connect_file_system(world_, options_);
   if (!connected) co_return connected.error();
   file_system_ = std::move(*connected);

@@ -37,8 +37,12 @@ def open_files_stay(cluster):
         assert (status["session"], status["restarts"], status["restart_reason"]) == (session, count, reason), status
         assert reason in mount.events("mount.restarted")[-1]
         assert cluster.metrics(mount.path)["cairn_mount_restarts_total"] == count
-    assert min(mount.pauses()) >= 0.2, "the kernel may not have applied the last answers of the previous process"
-    assert "restart 3 of its process" in run([CAIRN, "status", "--master", cluster.masters()], check=False).stdout
+    before_chmod = time.monotonic()
+    os.chmod(mount.path, 0o775)
+    mount.kill()
+    assert time.monotonic() - before_chmod >= 0.2, "the kernel may not have applied the last answer of the previous process"
+    wait_for("the report of the restart", lambda: session_of(cluster, mount)["restarts"] == 4)
+    assert "restart 4 of its process" in run([CAIRN, "status", "--master", cluster.masters()], check=False).stdout
     mount.check_nothing_lost()
     cluster.umount(mount.path)
     wait_ended("the watchdog", mount.watchdog)

@@ -26,6 +26,8 @@ struct StateMemory::Head {
   uint64_t serial = 0;
   uint64_t scratch_used_by = 0;  // a transaction
   std::array<std::byte, kScratchBytes> scratch{};
+  uint64_t late_until_ns = 0;     // see note_late_answer()
+  uint64_t late_noted_up_to = 0;  // a transaction; programs up to 0.6.0 commit without noting their answers
 };
 
 // The content follows: a DataPlace if `has_data`, the record's struct, and its tail.
@@ -137,6 +139,8 @@ Result<std::shared_ptr<StateMemory>> StateMemory::open(int fd, const std::functi
   if (head.prepared == head.committed + 1 && !awaits(head.prepared_request))
     store_in_order(head.committed, head.prepared);
   store_in_order(head.prepared, 0);
+  if (head.late_noted_up_to >= head.committed)
+    memory->inherited_late_until_ = TimePoint(std::chrono::nanoseconds(head.late_until_ns));
   if (memory->has_unused_scratch()) store_in_order(head.scratch_used_by, UINT64_MAX);
   memory->find_records();
   return memory;
@@ -308,6 +312,7 @@ void StateMemory::write_postponed() {
 void StateMemory::prepare(uint64_t request) {
   if (!enabled()) return;
   write_postponed();
+  store_in_order(head_->late_noted_up_to, head_->committed + 1);
   store_in_order(head_->prepared_request, request);
   store_in_order(head_->prepared, head_->committed + 1);
 }
@@ -315,10 +320,16 @@ void StateMemory::prepare(uint64_t request) {
 void StateMemory::commit() {
   if (!enabled()) return;
   write_postponed();
+  store_in_order(head_->late_noted_up_to, head_->committed + 1);
   store_in_order(head_->committed, head_->committed + 1);
   for (Slot* slot : erased_)
     free(*slot);
   erased_.clear();
+}
+
+void StateMemory::note_late_answer(TimePoint until) {
+  const auto since_boot = std::chrono::duration_cast<std::chrono::nanoseconds>(until.time_since_epoch());
+  if (enabled()) store_in_order(head_->late_until_ns, static_cast<uint64_t>(since_boot.count()));
 }
 
 void StateMemory::use_scratch() {

@@ -22,6 +22,7 @@
 #include "common/base/buffer.h"
 #include "common/base/result.h"
 #include "common/base/units.h"
+#include "common/runtime/clock.h"
 #include "fs/client/state/records.h"
 
 namespace cairn {
@@ -150,6 +151,12 @@ class StateMemory {
   // transaction counts only if the kernel has received the answer.
   void prepare(uint64_t request);
 
+  // ---- answers that no newer size or owner may overtake
+  // Call it before such an answer. The kernel has applied the answer by `until`.
+  void note_late_answer(TimePoint until);
+  // The last such time of the previous processes. kNever: it is unknown, because 0.6.0 or earlier has run last.
+  TimePoint late_answers_until() const { return inherited_late_until_; }
+
   // Bytes outside of all transactions, into which the kernel may write.
   static constexpr size_t kScratchBytes = 256;
   std::span<std::byte> scratch();
@@ -184,6 +191,7 @@ class StateMemory {
   std::array<std::vector<Slot*>, static_cast<size_t>(RecordKind::kEnd)> found_;
   size_t damaged_ = 0;
   uint64_t serial_ = 0;
+  TimePoint inherited_late_until_ = kNever;
   alignas(8) std::array<std::byte, kScratchBytes> private_scratch_{};
 };
 

@@ -153,7 +153,7 @@ bool KernelInode::take_o_direct_failure() {
 }
 
 void KernelInode::linked(InodeId directory) {
-  link_ = {.directory = directory, .until = all_.clock_.now() + kTakenWithin};
+  link_ = {.directory = directory, .until = all_.late_answer()};
 }
 
 std::optional<KernelInode::Link> KernelInode::link_before(uint64_t size) const {
@@ -162,7 +162,7 @@ std::optional<KernelInode::Link> KernelInode::link_before(uint64_t size) const {
 }
 
 void KernelInode::setattr_answered(uint64_t size) {
-  setattr_ = {.size = size, .until = all_.clock_.now() + kTakenWithin};
+  setattr_ = {.size = size, .until = all_.late_answer()};
 }
 
 void KernelInode::size_will_be_replaced() {
@@ -204,7 +204,7 @@ void KernelInode::owner_applied() {
 }
 
 void KernelInode::owner_applied_late() {
-  old_owner_until_ = all_.clock_.now() + kTakenWithin;
+  old_owner_until_ = all_.late_answer();
 }
 
 // ---------------------------------------------------------------- its name

@@ -28,6 +28,12 @@ void KernelInodes::keep_in(StateMemory& memory) {
   memory_ = &memory;
 }
 
+TimePoint KernelInodes::late_answer() {
+  const TimePoint until = clock_.now() + KernelInode::kTakenWithin;
+  if (memory_) memory_->note_late_answer(until);
+  return until;
+}
+
 void KernelInodes::set_root(InodeId root) {
   if (root_) {
     root_->forgotten();

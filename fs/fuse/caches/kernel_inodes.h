@@ -92,6 +92,8 @@ class KernelInodes {
   // Null if the kernel has no names there.
   DirectoryNames* names_in(InodeId directory);
   void noted_until(const KernelInode& inode, TimePoint until);
+  // For an answer that the kernel applies even after a newer one. Returns when the kernel has applied it.
+  TimePoint late_answer();
   void released(KernelInode& inode);
   void drop_if_unused(KernelInode& inode);
   void used(KernelInode& inode);

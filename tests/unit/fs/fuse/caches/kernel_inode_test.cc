@@ -432,6 +432,31 @@ TEST_F(KernelInodeTest, TheNextProcessKnowsTheLatestTimeoutOfNames) {
   ::close(fd);
 }
 
+TEST_F(KernelInodeTest, TheNextProcessWaitsOnlyForAnswersThatTheKernelMayApplyLate) {
+  const int fd = *StateMemory::create(kMiB);
+  const auto open = [fd] { return *StateMemory::open(fd, [](uint64_t) { return true; }); };
+  const auto wait_after = [&](void (*answer)(KernelInode&)) {
+    clock_.now_ += 1s;
+    const std::shared_ptr<StateMemory> memory = open();
+    KernelInodes inodes(clock_, 5s);
+    inodes.keep_in(*memory);
+    answer(inodes.root());
+    memory->commit();
+    memory->detach();  // the process dies
+    return std::max(open()->late_answers_until(), clock_.now_) - clock_.now_;
+  };
+  EXPECT_EQ(KernelInode::kTakenWithin, wait_after([](KernelInode& inode) { inode.setattr_answered(0); }));
+  EXPECT_EQ(KernelInode::kTakenWithin, wait_after([](KernelInode& inode) { inode.linked(kD); }));
+  EXPECT_EQ(KernelInode::kTakenWithin, wait_after([](KernelInode& inode) { inode.owner_applied_late(); }));
+  EXPECT_EQ(0s, wait_after([](KernelInode& inode) { inode.told(folder(kRootInode), 1s); }));
+
+  constexpr off_t kCommittedOffset = 16;  // docs/internals/formats.md
+  const uint64_t committed_by_older_release = 1000;
+  ASSERT_EQ(8, ::pwrite(fd, &committed_by_older_release, 8, kCommittedOffset));
+  EXPECT_EQ(kNever, open()->late_answers_until());
+  ::close(fd);
+}
+
 TEST_F(KernelInodeTest, CountsChangesOfADirectory) {
   {
     OwnChange one(inodes_.get(kD)), two(inodes_.get(kD));
