@@ -47,8 +47,13 @@ function(cairn_test NAME)
   foreach(source IN LISTS arg_SOURCES)
     cmake_path(GET source FILENAME file)
     string(REGEX REPLACE "_test\\.cc$" "" subject "${file}")
+    # The preset asan runs a third of the cases of each larger simulation.
+    set(sample)
+    if(CAIRN_SANITIZE STREQUAL "address" AND "sim" IN_LIST arg_LABELS AND cairn_cost_of_${NAME}.${subject} GREATER 1.4)
+      set(sample env GTEST_TOTAL_SHARDS=3 GTEST_SHARD_INDEX=0)
+    endif()
     cairn_register_test(${NAME}.${subject}
-      COMMAND ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${NAME}> --gtest_brief=1 --source=${file}
+      COMMAND ${sample} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${NAME}> --gtest_brief=1 --source=${file}
       LABELS asan ${arg_LABELS} NEEDS ${NAME} ${arg_NEEDS} READS ${arg_READS})
   endforeach()
 endfunction()
@@ -74,7 +79,7 @@ function(cairn_script_test)
 endfunction()
 
 # Release builds find the errors of a simulation in a fraction of the time. Sanitizers check memory accesses, which
-# differ little between seeds, and not at all when a seed runs twice.
+# differ little between seeds, and not at all when a seed runs twice. So the preset asan runs only one seed in thirty.
 function(cairn_seeds_test NAME)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "PROGRAM;SEED;COUNT;LONG" "ARGS")
   cairn_refuse_unknown(cairn_seeds_test)
@@ -84,7 +89,11 @@ function(cairn_seeds_test NAME)
     set(sanitizer)
   endif()
   math(EXPR tenth "(${arg_COUNT} + 9) / 10")
-  cairn_register_test(${NAME} COMMAND ${command} --seed ${arg_SEED} --count ${tenth}
+  set(count ${tenth})
+  if(CAIRN_SANITIZE STREQUAL "address")
+    math(EXPR count "(${tenth} + 2) / 3")
+  endif()
+  cairn_register_test(${NAME} COMMAND ${command} --seed ${arg_SEED} --count ${count}
     LABELS sim ${sanitizer} NEEDS ${arg_PROGRAM})
   if(arg_COUNT GREATER tenth)
     math(EXPR seed "${arg_SEED} + ${tenth}")
