@@ -19,7 +19,7 @@ from support.release.files import Release, build_release
 
 ADDRESSES = {"node1": "10.0.0.1", "node2": "10.0.0.2", "node3": "10.0.0.3", "node4": "10.0.0.4"}
 FIRST = ["node1", "node2", "node3"]
-OLD_VERSION, OLD_RELEASE = "0.5.0", "7e957e64"
+OLD_VERSION, OLD_RELEASE = "0.6.0", "60bc247a"
 # Appends numbers through one descriptor, and syncs each.
 WRITER = """
 import os, time

@@ -28,6 +28,7 @@ class Release(NamedTuple):
     has_trees: bool = False  # it has a trash, snapshots and quotas
     remounts: bool = False  # `cairn remount` can replace the process of its mounts
     has_cold_data: bool = False  # it also has `cairn top`, and an index of the trash
+    has_lists: bool = False  # it has lists of changes, locked snapshots and compression
 
 
 # As in docs/older-releases.md, "Versions".
@@ -38,6 +39,7 @@ RELEASES = {
     "0.3.0": Release("20834fd0", has_trees=True, remounts=True),
     "0.4.0": Release("aff30d72", has_trees=True, remounts=True, has_cold_data=True),
     "0.5.0": Release("7e957e64", has_trees=True, remounts=True, has_cold_data=True),
+    "0.6.0": Release("60bc247a", has_trees=True, remounts=True, has_cold_data=True, has_lists=True),
 }
 NEW = local_cluster.BIN
 
@@ -309,6 +311,39 @@ def old_data_is_compressed_and_then_refused(cluster, old, old_mount):
     assert_consistent(cluster)
 
 
+def old_lists_locks_and_compression_survive(cluster, old, old_mount):
+    """Each release must read what the other has stored, because both have the same formats."""
+    old_cairn, tree = os.path.join(old, "cairn"), f"{old_mount}/tree"
+    text = b"".join(b"line %d\n" % number for number in range(1_000_000)) * 12
+    write(f"{tree}/text", text)
+    cluster.umount(old_mount)
+    run([old_cairn, "local", "down", "--dir", cluster.dir])
+    run([old_cairn, "local", "up", "--dir", cluster.dir, "--compress"])
+    mount = Mount(cluster, os.path.basename(old_mount))
+    run([old_cairn, "trash", "set", tree, "1d"])
+    run([old_cairn, "changes", "on", tree])
+    run([old_cairn, "snapshot", "create", tree, "start"])
+    states = {}
+    for name, programs in (("old", old), ("upgraded", NEW), ("downgraded", old)):
+        if states:
+            cluster.restart_all(programs)
+            run([f"{programs}/cairn", "remount", mount.path])
+            assert os.path.samefile(f"/proc/{mount.process()}/exe", f"{programs}/cairn")
+        # A restart ends a segment, so this release compresses the last text. Each of its three copies saves over half.
+        wait_for("the compressor", lambda: cluster.told()["space"]["saved_bytes"] > 3 * (len(states) + 0.5) * len(text))
+        program = os.path.join(programs, "cairn")
+        write(f"{tree}/{name}", name.encode() + text)
+        states[name] = describe(tree)
+        run([program, "snapshot", "create", tree, name, "--lock", "1d"])
+        lines = run([program, "watch", tree, "--since", "snapshot:start", "--once", "--json"]).stdout.splitlines()
+        assert [one["path"] for one in map(json.loads, lines) if one["kind"] == "created"] == list(states), lines
+        for earlier, expected in states.items():
+            assert_tree(f"{tree}/.snapshots/{earlier}", expected)
+            assert "is locked" in run([program, "snapshot", "delete", tree, earlier], check=False).stdout
+    mount.check_nothing_lost()
+    assert_consistent(cluster)
+
+
 def long_timeouts_of_names_are_honored(mount, other):
     """Up to 0.4.0, the kernel may keep a name for 10 s. The next process does not know which names these are."""
     for directory in ("single", "whole", "point"):
@@ -376,7 +411,7 @@ def main():
                 (old_cold_data_survives if release.has_cold_data else old_trees_survive)(cluster, old, old_mount)
         if release.has_cold_data:
             with old_cluster(old) as (cluster, old_mount):
-                old_data_is_compressed_and_then_refused(cluster, old, old_mount)
+                (old_lists_locks_and_compression_survive if release.has_lists else old_data_is_compressed_and_then_refused)(cluster, old, old_mount)
         print(f"ok      from {name}", flush=True)
 
 
