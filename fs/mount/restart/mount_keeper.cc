@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "common/base/error_words.h"
+#include "common/runtime/boot_clock.h"
 #include "common/runtime/notify_ready.h"
 #include "fs/fuse/leading_number.h"
 
