@@ -61,13 +61,18 @@ if [ "$(id -u)" = 0 ] && [ "${SUDO_UID:-0}" != 0 ] && [ "$(cat "/proc/$PPID/comm
   drop_root+=(env "USER=$user" "LOGNAME=$user" "HOME=$(getent passwd "$SUDO_UID" | cut -d: -f6)")
   if [ -d "/run/user/$SUDO_UID" ]; then drop_root+=("XDG_RUNTIME_DIR=/run/user/$SUDO_UID"); fi
 fi
+# The user's proxy settings, which sudo and Docker's builds would drop.
+proxy_variables=()
+for name in {http,https,no}_proxy {HTTP,HTTPS,NO}_PROXY; do
+  if [ -n "${!name:-}" ]; then proxy_variables+=("$name"); fi
+done
 as_user() { "${drop_root[@]}" "$@"; }
 as_root() {
   if [ "$(id -u)" = 0 ]; then
     "$@"
   else
     command -v sudo >/dev/null || fail "run this script as root or install sudo: '$*' needs root"
-    sudo "$@"
+    sudo "${proxy_variables[@]/#/--preserve-env=}" "$@"
   fi
 }
 is_mounted() { grep -qF " ${mountpoint// /\\040} " /proc/mounts; }

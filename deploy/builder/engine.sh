@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The part of deploy/quickstart.sh that talks to podman or docker. Uses that script's as_root and fail.
+# The part of deploy/quickstart.sh that talks to podman or docker. Uses that script's as_root, fail and proxy_variables.
 # See docs/decisions/048-quickstart-in-a-container.md.
 
 builder_image=localhost/cairn-builder
@@ -44,15 +44,17 @@ choose_engine() {
 
 # prepare_image CLONE: needs the network only if the image is missing or outdated.
 prepare_image() {
-  local deploy=$1/deploy inputs
+  local deploy=$1/deploy inputs proxies=()
   inputs=$(cat - "$deploy/builder/Containerfile" "$deploy/install-deps.sh" <<<"$builder_base" | sha256sum | cut -c1-16)
   if [[ $("${engine[@]}" image inspect "$builder_image" 2>/dev/null) == *"$inputs"* ]]; then
     echo "The image $builder_image is up to date."
     return
   fi
+  # podman passes them unasked. Docker takes the values from its environment, and keeps them out of the image.
+  if [ "${engine[-1]}" = docker ]; then proxies=("${proxy_variables[@]/#/--build-arg=}"); fi
   # The host's network needs no further program, and reaches the same proxies and name servers as the user.
-  "${engine[@]}" build --no-cache --force-rm --network host --build-arg "BASE=$builder_base" --label "cairn.inputs=$inputs" \
-    --tag "$builder_image" --file "$deploy/builder/Containerfile" "$deploy" ||
+  "${engine[@]}" build --no-cache --force-rm --network host "${proxies[@]}" --build-arg "BASE=$builder_base" \
+    --label "cairn.inputs=$inputs" --tag "$builder_image" --file "$deploy/builder/Containerfile" "$deploy" ||
     fail "${engine[-1]} could not build the image, which needs $builder_base and Debian's packages.
   See 'Quick start in a container' in docs/local.md."
 }

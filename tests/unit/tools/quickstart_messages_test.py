@@ -1,4 +1,5 @@
-"""The messages of deploy/quickstart.sh when it cannot build in a container. Its PATH has no apt, and only stand-ins for engines."""
+"""The messages of deploy/quickstart.sh when it cannot build in a container, and what reaches the engine.
+Its PATH has no apt, and only stand-ins for engines."""
 
 import shutil
 import subprocess
@@ -51,6 +52,21 @@ class QuickstartMessages(unittest.TestCase):
         self.program("sudo", 'exec env -i PATH="$PATH" AS=root "$@"')
         address = f"unix://{self.directory}/no socket"
         self.assertIn(f"root at {address}", self.refusal(DOCKER_HOST=address))
+
+    def test_the_proxy_reaches_dockers_build_through_sudo(self):
+        for name in ("cat", "cut", "sha256sum"):
+            (self.directory / name).symlink_to(shutil.which(name))
+        shutil.copy(SOURCE / "deploy/install-deps.sh", self.clone / "deploy")
+        script = self.clone / "deploy/quickstart.sh"
+        script.write_text(script.read_text().replace("/dev/fuse", "/dev/null"))
+        self.program("test", "exit 0")
+        self.program("fusermount3", "exit 0")
+        self.program("docker", f'[ "$AS" ] || {{ {DENIED}; }}; [ "$1" = info ] || {{ echo "$* with $http_proxy" >&2; exit 1; }}')
+        self.program("sudo", 'case $1 in --preserve-env=http_proxy) shift ;; *) unset http_proxy ;; esac; AS=root exec "$@"')
+        done = subprocess.run([script, self.directory / "mnt"], env={"PATH": str(self.directory), "http_proxy": "http://me:secret@proxy.example"},
+                              capture_output=True, text=True, check=False)
+        self.assertRegex(done.stderr, "build .*--build-arg=http_proxy .* with http://me:secret@proxy.example")
+        self.assertEqual(done.stderr.count("secret"), 1, "other users can read the arguments")
 
     def test_a_refused_user_without_sudo_gets_both_reasons(self):
         self.program("docker", DENIED)
