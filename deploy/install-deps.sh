@@ -6,7 +6,8 @@ set -euo pipefail
 usage() {
   cat <<'USAGE'
 usage: deploy/install-deps.sh [--build] [--package] [--run] [--check] [--test] [--databases] [--csi] [--kubernetes]
-                              [--quick] [--portable] [--long] [--bench] [--list]
+                              [--quick] [--portable] [--long] [--bench] [--list] [PACKAGE|./FILE.deb]...
+       deploy/install-deps.sh --sources SUITE
 
   --build   compiler, build tools and libraries with their headers, for the programs alone
   --run     what the finished programs need at run time
@@ -21,16 +22,19 @@ usage: deploy/install-deps.sh [--build] [--package] [--run] [--check] [--test] [
   --long    what `tests/run.sh --long` needs beyond that: QEMU, Samba, Ansible, and libraries of earlier releases
   --bench   Google Benchmark, and MooseFS for the comparison in bench/
   --list    print the chosen packages and stop
+  --sources print lines for sources.list where a suite such as bookworm-backports may be found, the best first
 
 Default: --build --run --check --test. Needs root or sudo. Debian 12 and 13 are tested; on other systems the script tries
-Debian 13's package names.
+Debian 13's package names. Packages that have left the mirror come from Debian's archive, with verified signatures.
 USAGE
 }
 
-system=unknown
+system=unknown codename=unknown
 if [ -r /etc/os-release ]; then
   # shellcheck disable=SC1091
   system=$(. /etc/os-release && echo "${ID:-unknown}-${VERSION_ID:-}")
+  # shellcheck disable=SC1091
+  codename=$(. /etc/os-release && echo "${VERSION_CODENAME:-unknown}")
 fi
 # Packages whose names differ between systems.
 case $system in
@@ -86,6 +90,7 @@ test_packages=(
   nodejs podman podman-compose "$container_names" runc busybox-static
   chromium chromium-driver python3-selenium fonts-dejavu-core openssl  # the dashboard
   mmdebstrap  # a fresh Debian 12, to install Cairn on
+  gpg gpg-agent  # sign the repositories on which this script is tested
 )
 long_packages=(
   libspdlog-dev liburing-dev qemu-system-x86 qemu-system-arm busybox-static cpio kmod samba samba-vfs-modules smbclient
@@ -96,17 +101,23 @@ bench_packages=(libbenchmark-dev moosefs-master moosefs-chunkserver moosefs-clie
 # Debian 12's own libraft (0.15) loses acknowledged entries, so this library alone comes from bookworm-backports. Only
 # building needs it.
 raft_minimum=0.22.1
-backports_sources=/etc/apt/sources.list.d/cairn-backports.sources
-backports_preferences=/etc/apt/preferences.d/cairn-backports
+debian_archive=http://archive.debian.org
+debian_keyring=/usr/share/keyrings/debian-archive-keyring.gpg
+# These exist only while this script runs: a source that stays would break `apt-get update` when its suite moves.
+added_sources=/etc/apt/sources.list.d/cairn-backports.list
+added_preferences=/etc/apt/preferences.d/cairn-backports
+sources_of_0_6=/etc/apt/sources.list.d/cairn-backports.sources  # 0.6.0 and earlier did not remove theirs
+apt=(env DEBIAN_FRONTEND=noninteractive apt-get -q -o DPkg::Lock::Timeout=300)
 
 say() { printf 'install-deps: %s\n' "$*"; }
 fail() { printf 'install-deps: %s\n' "$*" >&2; exit 1; }
 
 as_root() {
+  local proxy=${http_proxy:-}${https_proxy:-}
   if [ "$(id -u)" = 0 ]; then
     "$@"
   elif command -v sudo >/dev/null; then
-    sudo "$@"
+    sudo ${proxy:+"--preserve-env=http_proxy,https_proxy,no_proxy"} "$@"
   else
     fail "some packages are missing: run this script as root, or install sudo"
   fi
@@ -139,11 +150,11 @@ missing_packages() {
   done
 }
 
-# Prints "URI|signed-by" for each source of the suite "$1", in either format, except for sources that this script added.
+# Prints "URI|signed-by" for each of this machine's sources that has the component main of the suite "$1", in either format.
 sources_of_suite() {
   local suite=$1 file
   for file in /etc/apt/sources.list /etc/apt/sources.list.d/*.list; do
-    [ -r "$file" ] || continue
+    [ -r "$file" ] && [ "$file" != "$added_sources" ] || continue
     # deb [signed-by=/path arch=amd64] URI suite component...
     awk -v suite="$suite" '
       $1 == "deb" {
@@ -153,26 +164,28 @@ sources_of_suite() {
           if (match(options, /signed-by=[^ ]+/)) key = substr(options, RSTART + 10, RLENGTH - 10)
         }
         split(line, word, /[ \t]+/); first = word[1] == "" ? 2 : 1
-        if (word[first + 1] == suite) print word[first] "|" key
+        sub(/\/+$/, "", word[first])
+        if (word[first + 1] == suite && line ~ /[ \t]main([ \t]|$)/) print word[first] "|" key
       }' "$file"
   done
   for file in /etc/apt/sources.list.d/*.sources; do
-    [ -r "$file" ] && [ "$file" != "$backports_sources" ] || continue
+    [ -r "$file" ] && [ "$file" != "$sources_of_0_6" ] || continue
     awk -v suite="$suite" '
       function flush(  i, n, word) {
-        if (uris != "" && types ~ /(^| )deb( |$)/ && enabled !~ /^(no|false|0)$/) {
-          n = split(suites, word, " ")
-          for (i = 1; i <= n; i++) if (word[i] == suite) { split(uris, uri, " "); print uri[1] "|" key }
+        if (types ~ /(^| )deb( |$)/ && components ~ /(^| )main( |$)/ && enabled !~ /^(no|false|0)$/) {
+          n = split(suites, word, " "); split(uris, uri, " "); sub(/\/+$/, "", uri[1]); gsub(/[ ,]+/, ",", key)
+          for (i = 1; i <= n; i++) if (word[i] == suite) print uri[1] "|" (key ~ /^\// ? key : "")
         }
-        types = uris = suites = key = enabled = ""
+        types = uris = suites = components = key = enabled = ""
       }
       /^#/ { next }
       /^[ \t]*$/ { flush(); next }
       {
-        name = tolower($1); value = $0; sub(/^[^:]*:[ \t]*/, "", value)
+        name = tolower($1); value = $0; sub(/^[^:]*:[ \t]*/, "", value); sub(/[ \t]+$/, "", value)
         if (name == "types:") types = value
         else if (name == "uris:") uris = value
         else if (name == "suites:") suites = value
+        else if (name == "components:") components = value
         else if (name == "signed-by:") key = value
         else if (name == "enabled:") enabled = tolower(value)
       }
@@ -180,68 +193,102 @@ sources_of_suite() {
   done
 }
 
-write_if_changed() {  # path content
-  if [ -r "$1" ] && [ "$(cat "$1")" = "$2" ]; then
-    return
-  fi
-  say "writing $1"
-  printf '%s\n' "$2" | as_root tee "$1" >/dev/null
-  as_root chmod 644 "$1"
+# Prints the lines for sources.list that may have the suite "$1", in the order in which to try them: this machine's mirror,
+# and Debian's archive, to which a suite moves some time after its end. Prints no updates that this machine does not use.
+# All lines need a valid signature. The Release file of an ended suite is not renewed, so it may have expired.
+possible_sources() {
+  local suite=$1 directory=debian related mirror
+  case $suite in
+    *-security) related=$(sources_of_suite "$codename-security") directory=debian-security ;;
+    *-updates) related=$(sources_of_suite "$codename-updates") ;;
+    # Other vendors also name their suites after the release, but have no -updates.
+    *) related=$(sources_of_suite "$codename-updates"; sources_of_suite "$codename") ;;
+  esac
+  if [[ $suite == *-backports ]]; then related=$(sources_of_suite "$suite"; echo "$related"); fi
+  [[ -n $related || ! $suite =~ -(security|updates)$ ]] || return 0
+  mirror=${related%%$'\n'*}
+  local uri=${mirror%%|*} key=${mirror#*|}
+  [ -z "$uri" ] || echo "deb [signed-by=${key:-$debian_keyring}] $uri $suite main"
+  echo "deb [signed-by=$debian_keyring check-valid-until=no] $debian_archive/$directory $suite main"
+  # Between the end of the backports and their move.
+  [[ -z $uri || $suite != *-backports ]] || echo "deb [signed-by=${key:-$debian_keyring} check-valid-until=no] $uri $suite main"
 }
 
-# Makes bookworm-backports available, but only for libraft.
-add_backports() {
-  local raft_pin=$'Package: libraft-dev libraft0 libraft-tools\nPin: release n=bookworm-backports\nPin-Priority: 700'
-  if [ -n "$(sources_of_suite bookworm-backports)" ]; then
-    # The suite is already in use: its other packages keep their priority.
-    write_if_changed "$backports_preferences" "$raft_pin"
-    return
-  fi
-  local source uri key
-  source=$(sources_of_suite bookworm | head -n 1)
-  [ -n "$source" ] || fail "/etc/apt has no mirror for bookworm. Add bookworm-backports, which has libraft $raft_minimum,
-  and run this script again."
-  uri=${source%%|*}
-  key=${source#*|}
-  write_if_changed "$backports_sources" "Types: deb
-URIs: $uri
-Suites: bookworm-backports
-Components: main
-Signed-By: ${key:-/usr/share/keyrings/debian-archive-keyring.gpg}"
-  write_if_changed "$backports_preferences" "Package: *
-Pin: release n=bookworm-backports
-Pin-Priority: -10
+write_file() { as_root install -D -m 644 /dev/stdin "$1" <<<"$2" || fail "cannot write $1"; }
+remove_added_files() { as_root rm -f "$added_sources" "$added_preferences" "$sources_of_0_6"; }
 
-$raft_pin"
+# Replaces the added sources by the lines in "$1". Leaves out those that this machine has, because apt refuses the same
+# source with different options.
+add_sources() {
+  local line uri suite lines=
+  while read -r line; do
+    read -r uri suite _ <<<"${line#*] }"
+    [[ -z $line || $'\n'$(sources_of_suite "$suite") == *$'\n'"$uri|"* ]] || lines+=$line$'\n'
+  done <<<"$1"
+  [ -z "$lines" ] || say "for this run, adding to apt's sources:"$'\n'"${lines%$'\n'}"
+  write_file "$added_sources" "$lines"
 }
 
-check_raft_candidate() {
+# Lets apt take libraft from bookworm-backports. If this machine uses that suite, its other packages keep their priority.
+prefer_backported_raft() {
+  local others=
+  [ -n "$(sources_of_suite bookworm-backports)" ] || others=$'Package: *\nPin: release n=bookworm-backports\nPin-Priority: -10\n\n'
+  write_file "$added_preferences" "$others"$'Package: libraft-dev libraft0 libraft-tools\nPin: release n=bookworm-backports\nPin-Priority: 700'
+}
+
+needs_raft() { [[ " $* " == *" libraft"* ]]; }
+
+offers_raft() {
   local candidate
-  candidate=$(apt-cache policy libraft-dev | sed -n 's/^ *Candidate: //p')
-  if [ -z "$candidate" ] || [ "$candidate" = "(none)" ] || dpkg --compare-versions "$candidate" lt "$raft_minimum"; then
-    fail "Cairn needs libraft $raft_minimum or later (docs/decisions/015-libraft.md), and apt offers '${candidate:-nothing}'.
-  On Debian 12 it comes from bookworm-backports, on the mirror that this machine uses for bookworm. If that mirror has no
-  backports, replace it by archive.debian.org in $backports_sources.
-  On other systems, build the packages on Debian 12 or 13 (deploy/build-packages.sh) and install them here."
+  candidate=$(LC_ALL=C apt-cache policy libraft-dev | sed -n 's/^ *Candidate: //p')
+  [[ $candidate == [0-9]* ]] && dpkg --compare-versions "$candidate" ge "$raft_minimum" && return
+  say "Cairn needs libraft $raft_minimum or later (docs/decisions/015-libraft.md), and apt offers ${candidate:-none}"
+  return 1
+}
+
+# download_with SOURCES CHECK_EXPIRY PACKAGE...: only a download shows that a source works, because apt keeps the lists of
+# a suite that has moved, and a mirror may delete the packages before their list.
+download_with() {
+  local options=()
+  add_sources "$1"
+  $2 || options=(-o Acquire::Check-Valid-Until=false)
+  shift 2
+  say "updating the package lists"
+  as_root "${apt[@]}" "${options[@]}" update || say "apt-get update failed; using the package lists that exist"
+  if needs_raft "$@"; then offers_raft || return; fi
+  as_root "${apt[@]}" install -y --no-install-recommends --download-only "$@"
+}
+
+# Tries this machine's sources with each possible source of the backports, and then also the whole release in the archive.
+download_packages() {
+  local attempts=("") suites=("$codename" "$codename-updates" "$codename-security") sources suite
+  if [ "$system" = debian-12 ] && needs_raft "$@"; then
+    prefer_backported_raft
+    mapfile -t attempts < <(possible_sources bookworm-backports)
+    suites+=(bookworm-backports)
   fi
+  for sources in "${attempts[@]}"; do
+    download_with "$sources" true "$@" && return
+  done
+  [[ $system == debian-1[23] ]] ||
+    fail "apt cannot get the packages. Build Cairn's packages on Debian 12 or 13 (deploy/build-packages.sh), and install them here"
+  sources=$(for suite in "${suites[@]}"; do possible_sources "$suite"; done | grep -F " $debian_archive/" | sort -u)
+  download_with "$sources" false "$@" ||
+    fail "apt cannot get the packages from this machine's mirror or from $debian_archive; its first errors above give the reason.
+  Check the network and the proxy (http_proxy), and correct the sources that 'apt-get update' rejects. If the archive is
+  out of reach, add a mirror of ${suites[*]} to /etc/apt/sources.list. Then run this script again."
 }
 
 install_packages() {
-  local apt=(env DEBIAN_FRONTEND=noninteractive apt-get -q -o DPkg::Lock::Timeout=300)
-  if [[ $system == debian-12 && " $* " == *" libraft"* ]]; then
-    add_backports
-  fi
   say "missing: $*"
-  say "updating the package lists"
-  as_root "${apt[@]}" update || say "apt-get update failed; using the existing package lists"
-  if [[ " $* " == *" libraft"* ]]; then
-    check_raft_candidate
-  fi
+  remove_added_files
+  trap remove_added_files EXIT
+  download_packages "$@"
   say "installing $# packages and what they depend on"
   # The tests need only PostgreSQL's programs. Without this setting, its package would also start a server.
   local no_server=/etc/postgresql-common/createcluster.d/cairn.conf status=0
   if [[ " $* " == *" $postgresql "* ]]; then
-    echo 'create_main_cluster = false' | as_root install -D -m 644 /dev/stdin "$no_server"
+    write_file "$no_server" 'create_main_cluster = false'
   fi
   as_root "${apt[@]}" install -y --no-install-recommends "$@" || status=$?
   as_root rm -f "$no_server"
@@ -253,7 +300,11 @@ install_packages() {
 }
 
 main() {
-  local packages=() list_only=false option
+  local packages=() files=() list_only=false option
+  if [[ $# == 2 && $1 == --sources ]]; then
+    possible_sources "$2"
+    exit 0
+  fi
   for option in "$@"; do
     case $option in
       --build) packages+=("${build_packages[@]}") ;;
@@ -270,13 +321,15 @@ main() {
       --bench) packages+=("${bench_packages[@]}") ;;
       --list) list_only=true ;;
       -h | --help) usage; exit 0 ;;
-      *) usage >&2; exit 2 ;;
+      -*) usage >&2; exit 2 ;;
+      *.deb) files+=("$option") ;;
+      *) packages+=("$option") ;;
     esac
   done
-  if [ ${#packages[@]} = 0 ]; then
+  if [[ ${#packages[@]} == 0 && ${#files[@]} == 0 ]]; then
     packages=("${build_packages[@]}" "${run_packages[@]}" "${check_packages[@]}" "${test_packages[@]}")
   fi
-  mapfile -t packages < <(printf '%s\n' "${packages[@]}" | sort -u)
+  mapfile -t packages < <(printf '%s\n' "${packages[@]}" | sed '/^$/d' | sort -u)
   if $list_only; then
     printf '%s\n' "${packages[@]}"
     exit 0
@@ -285,6 +338,7 @@ main() {
   check_system
   local missing=()
   mapfile -t missing < <(missing_packages "${packages[@]}")
+  missing+=("${files[@]}")
   if [ ${#missing[@]} = 0 ]; then
     say "all ${#packages[@]} packages are installed"
     exit 0

@@ -11,8 +11,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+from apt_mirror import Mirror
 from cache import cached
-from mirror import Mirror
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -77,7 +77,8 @@ class Libraries:
         versions = installed_versions()
         if self.arch != "amd64":
             wanted = [name.replace("libraft-dev", "libraft-dev/bookworm-backports") for name in versions]
-            unpacked = Mirror(self.folder / "apt", self.arch).unpack([*wanted, "libraft0/bookworm-backports", "libgmock-dev"], self.debian)
+            mirror = Mirror(self.folder / "apt", self.arch, backports=True)
+            unpacked = mirror.unpack([*wanted, "libraft0/bookworm-backports", "libgmock-dev"], self.debian)
             versions = {name: unpacked[name] for name in versions}
         (self.folder / "versions.json").write_text(json.dumps(versions))
         self.sources.mkdir()
@@ -110,7 +111,7 @@ class Libraries:
 
 
 def prepare(arch: str) -> Libraries:
-    inputs = [(HERE / name).read_text() for name in ("libraries.py", "mirror.py", *OWN_SOURCES)], installed_versions()
+    inputs = [(HERE / name).read_text() for name in ("libraries.py", "apt_mirror.py", *OWN_SOURCES)], installed_versions()
     return Libraries(arch, Path(cached(f"portable-libraries-{arch}", inputs, lambda folder: Libraries(arch, Path(folder)).build())))
 
 

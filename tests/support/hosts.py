@@ -1,4 +1,4 @@
-"""Test machines: a fresh Debian, installed from the mirror that apt uses here, and hosts based on it. Each host has
+"""Test machines: a fresh Debian, from apt's mirror or Debian's archive, and hosts based on it. Each host has
 systemd, a network and a disk in its own namespaces, so it disappears with its first process. Needs root,
 mmdebstrap, overlayfs and cgroup2. The systems are made once for all clones, and Cairn's packages once per build.
 Also separates the ports and mounts of tests that share this machine."""
@@ -21,6 +21,7 @@ from pathlib import Path
 from local_cluster import PATIENCE, run, wait_for
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "deploy" / "portable"))
+from apt_mirror import NoSource, possible_sources, with_updates, working_sources  # noqa: E402
 from cache import CACHE, cached, latest  # noqa: E402
 
 SOURCE = os.environ.get("CAIRN_SOURCE_DIR") or os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
@@ -50,21 +51,6 @@ class NotHere(Exception):
     """This machine lacks something that the test needs."""
 
 
-def sources(release):
-    """Lines for sources.list, based on the mirror from which apt gets this machine's own release."""
-    form = "$(REPO_URI) $(RELEASE) $(COMPONENT) $(SIGNED_BY)"
-    found = set()
-    for line in run(["apt-get", "indextargets", "--format", form, "Created-By: Packages"]).stdout.splitlines():
-        uri, suite, component, key = (line.split(" ", 3) + [""])[:4]
-        here, _, part = suite.partition("-")
-        updated = release in RELEASES and part in ("updates", "security")  # Debian 11 gets no updates any more
-        if here in RELEASES and (updated or not part) and component == "main":
-            found.add(f"deb {f'[signed-by={key}] ' if key.startswith('/') else ''}{uri} {suite.replace(here, release)} main\n")
-    if not any(f" {release} main" in line for line in found):
-        raise NotHere("apt knows no mirror of Debian (apt-get update?)")
-    return "".join(sorted(found))
-
-
 def shared(name, inputs, make):
     """Returns a directory in the build directory that `make(directory)` has filled. Tests that run later or at the same
     time get the same one while `inputs` stays the same. They must not change it. For files that do not depend on the build,
@@ -83,14 +69,19 @@ def fresh_system(release="bookworm"):
     """The root directory of a minimal Debian with systemd. That of the hosts also allows root to log in with ssh."""
     options = ["--mode=root", "--variant=minbase", "--format=directory", f"--include={PACKAGES[release]}", "--dpkgopt=force-unsafe-io",
                "--dpkgopt=path-exclude=/usr/share/locale/*", '--aptopt=Acquire::Languages "none"']
-    mirrors, settings = sources(release), apt_settings()
+    suites = with_updates(release) if release in RELEASES else [release]  # Debian 11 gets no updates any more
+    mirrors, settings = [possible_sources(suite) for suite in suites], apt_settings()
 
     def make(folder):
         if not shutil.which("mmdebstrap"):
             raise NotHere("mmdebstrap is not installed (deploy/install-deps.sh --test)")
+        try:
+            sources = "".join(f"{line}\n" for line in working_sources(suites))
+        except NoSource as error:
+            raise NotHere(f"apt finds no source of {RELEASES.get(release, release)}: {error}") from None
         root = os.path.join(folder, "root")
         hide_other_mounts()  # if mmdebstrap is killed, its mounts of /dev and /sys must not remain for rmtree
-        made = subprocess.run(["mmdebstrap", *options, release, root, "-"], input=mirrors, text=True,
+        made = subprocess.run(["mmdebstrap", *options, release, root, "-"], input=sources, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=INSTALL_PATIENCE, check=False)
         if made.returncode != 0:
             raise NotHere(f"a fresh {RELEASES.get(release, release)} cannot be had from this machine's mirror: {made.stdout[-1000:]}")

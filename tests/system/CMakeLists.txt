@@ -42,6 +42,7 @@ cairn_system_test(upkeep_long_test upkeep_test.py LABELS long ARGS for_long NEED
 cairn_system_test(tls_test tls_test.py LABELS quick NEEDS wrong_clock)
 cairn_system_test(image_test image_test.py LABELS ci NEEDS ${csi_program} READS .dockerignore deploy)
 cairn_system_test(image_long_test image_test.py LABELS long ARGS --compiled READS .dockerignore deploy)
+cairn_script_test(NAME debian_archive_test SCRIPT debian_archive_test.py LABELS ci system READS deploy/install-deps.sh deploy/portable)
 cairn_system_test(export_test export_test.py LABELS ci)
 cairn_system_test(sanitizer_test sanitizer_test.py LABELS ci asan)
 cairn_system_test(fsck_test fsck_test.py LABELS ci NEEDS damage_dump)

@@ -9,8 +9,8 @@ from local_cluster import run
 from support.hosts import BUILD, INSTALL_PATIENCE, SOURCE, UNCOMPRESSED, NotHere, package_inputs, shared
 
 sys.path.insert(0, os.path.join(SOURCE, "deploy", "portable"))
+from apt_mirror import Mirror  # noqa: E402
 from libraries import CONDA_PLATFORMS, prepare  # noqa: E402
-from mirror import Mirror  # noqa: E402
 from release import pack_packages  # noqa: E402
 
 __all__ = ["CONDA_PLATFORMS", "Mirror", "Release", "build_release", "pack_packages"]
