@@ -5,7 +5,6 @@ import concurrent.futures
 import contextlib
 import errno
 import functools
-import json
 import os
 import re
 import signal
@@ -566,23 +565,6 @@ def the_certificates_of_a_cluster_are_not_replaced_by_foreign_ones(cluster):
         assert (job("missing").returncode == 0) == os.path.exists(f"{cluster.folder}/cairn-authority") == creates
 
 
-def only_a_mount_starts_without_its_zone(cluster):
-    def look_up(need, labels):
-        node = {"metadata": {"name": "n1", "labels": labels, "annotations": {"topology.kubernetes.io/zone": "wrong"}}}
-        curl = "curl() { return 22; }\n" if labels is None else f"curl() {{ echo '{json.dumps(node, indent=2)}'; }}\n"
-        write(f"{cluster.folder}/domain", b"none")
-        done = run(["sh", "-c", curl + script, "sh", need, "n1", "domain"], cwd=cluster.folder, check=False,
-                   env={"PATH": os.defpath, "KUBERNETES_SERVICE_HOST": "unused", "KUBERNETES_SERVICE_PORT": "1"})
-        return done.returncode, read(f"{cluster.folder}/domain")
-
-    script = read(f"{SOURCE}/deploy/container/cairn-zone").decode().replace("/var/run/secrets/kubernetes.io/serviceaccount", ".")
-    write(f"{cluster.folder}/token")
-    assert look_up("--required", {"topology.kubernetes.io/zone": "west-1a", "zz": "other"}) == (0, b"west-1a/n1\n")
-    for labels in (None, {"a": "b"}):
-        assert look_up("--required", labels) == (1, b"none")
-        assert look_up("--optional", labels) == (0, b"\n")
-
-
 def the_quick_start_needs_no_grpc(cluster):
     packages = run([f"{SOURCE}/deploy/install-deps.sh", "--build", "--run", "--list"]).stdout
     commands = run(["ninja", "-C", f"{BIN}/..", "-t", "commands", "cairn", "cairn-master", "cairn-chunkserver"]).stdout
@@ -595,5 +577,5 @@ if __name__ == "__main__":
     main([describes_itself, volumes_have_their_sizes_and_settings, snapshots_and_clones_outlast_their_source,
           only_the_first_volume_freezes_the_mounts, a_class_limits_the_rates_of_its_volumes, a_clone_is_as_safe_as_an_empty_volume_of_its_class,
           one_node_writes_at_a_time, a_group_changes_the_files_only_once, killed_calls_leave_nothing, snapshots_return_with_a_volume_that_was_moved_aside,
-          a_broken_mount_starts_no_pod, the_certificates_of_a_cluster_are_not_replaced_by_foreign_ones, only_a_mount_starts_without_its_zone,
+          a_broken_mount_starts_no_pod, the_certificates_of_a_cluster_are_not_replaced_by_foreign_ones,
           a_locked_snapshot_stays_after_its_deletion, a_class_gives_its_volumes_lists_of_changes, the_quick_start_needs_no_grpc])

@@ -2,6 +2,7 @@
 cairn_script_test(NAME build_progress_test SCRIPT build_progress_test.py READS deploy/build-with-progress.sh)
 cairn_script_test(NAME style_test SCRIPT style_test.py READS .clang-format tests/style)
 cairn_script_test(NAME upgraded_packages_test SCRIPT upgraded_packages_test.py)
+cairn_script_test(NAME pod_zone_test SCRIPT pod_zone_test.py READS deploy/container/cairn-zone)
 cairn_script_test(NAME budget_test SCRIPT budget_test.py LABELS ci)
 cairn_script_test(NAME compiler_cache_test SCRIPT compiler_cache_test.py LABELS ci)
 cairn_script_test(NAME flaky_test SCRIPT flaky_test.py LABELS ci READS tests/support/races.py tests/system/local_cluster.py)
