@@ -124,7 +124,12 @@ void FuseServer::features_agreed() {
   if (channel_.expires_names()) inodes_.allow_long_names(read_only_);
 }
 
+void FuseServer::set_root_finder(FindRoot find_root) {
+  requests_->set_root_finder(std::move(find_root));
+}
+
 void FuseServer::set_root(InodeId root) {
+  requests_->set_root_finder({});
   channel_.set_root(root);
   inodes_.set_root(root);
 }

@@ -63,7 +63,11 @@ class FuseServer {
   // Continues the connection of the previous process, and starts its requests again. Call it directly after attach().
   Result<void> take_over(KeptRequests::Blame blame);
 
-  // Replaces Options::root. No request may have succeeded with the previous one.
+  // For an Options::root that is only a placeholder. Until set_root(), each request first awaits `find_root`, which
+  // calls set_root() or fails. Call it before any request is served.
+  using FindRoot = std::function<Task<Result<void>>()>;
+  void set_root_finder(FindRoot find_root);
+  // Replaces the placeholder.
   void set_root(InodeId root);
 
   enum class Served {

@@ -94,6 +94,22 @@ Task<void> on_path(fuse_ops::Mount* mount, uint32_t thread, Task<void> operation
   if (session != mount->file_system.session()) mount->removers.outlived(thread, session);
 }
 
+// Answers a request that has arrived before the mount knew its root. Until then the root cannot be opened, except with
+// O_PATH, which allows only fstat and fstatfs. All other calls name a path, so the kernel repeats them after ESTALE.
+Task<void> answer_with_late_root(fuse_ops::Mount* mount, Reply reply, Task<Result<void>> find_root) {
+  const Result<void> found = co_await std::move(find_root);
+  const InodeId root = mount->inodes.root().id();
+  if (!found) {
+    reply.error(found.error().as_errno() == EIO ? EIO : ESTALE);
+  } else if (reply.call().opcode == FUSE_GETATTR) {
+    co_await fuse_ops::get_attributes(*mount, std::move(reply), root, false);
+  } else if (reply.call().opcode == FUSE_STATFS) {
+    co_await fuse_ops::stat_fs(*mount, std::move(reply), root);
+  } else {
+    reply.error(ESTALE);
+  }
+}
+
 AclKind acl_of(std::string_view name) {
   if (name == "system.posix_acl_access") return AclKind::kAccess;
   return name == "system.posix_acl_default" ? AclKind::kDefault : AclKind::kNone;
@@ -237,8 +253,11 @@ void Requests::start(Task<void> operation) {
     gate_.newest().error(ESTALE);
     return;
   }
-  if (head.opcode == FUSE_LOOKUP || head.opcode == FUSE_GETATTR)
+  if (find_root_) {
+    operation = answer_with_late_root(&mount_, std::move(gate_.newest()), find_root_());
+  } else if (head.opcode == FUSE_LOOKUP || head.opcode == FUSE_GETATTR) {
     operation = on_path(&mount_, head.pid, std::move(operation));
+  }
   tasks_.spawn(std::move(operation));
   gate_.keep_name();
 }

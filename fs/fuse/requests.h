@@ -7,8 +7,10 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "common/base/metrics.h"
 #include "common/runtime/task_group.h"
@@ -42,6 +44,9 @@ class Requests {
 
   // For fuse_session_new(), which copies them. Its userdata must be a FuseContext that contains this object.
   static fuse_lowlevel_ops callbacks();
+
+  // See FuseServer::set_root_finder(). Empty: the root is known.
+  void set_root_finder(std::function<Task<Result<void>>()> find_root) { find_root_ = std::move(find_root); }
 
   RequestGate& gate() { return gate_; }
   fuse_ops::Mount& mount() { return mount_; }
@@ -79,6 +84,7 @@ class Requests {
   RequestGate gate_;
   const std::shared_ptr<OriginSource> origins_;  // like `activity_`
   CallerWatch watch_;
+  std::function<Task<Result<void>>()> find_root_;
   std::array<Histogram*, 64> seconds_{};  // by opcode; created on first use
   Gauge& requests_;
   Gauge& known_;

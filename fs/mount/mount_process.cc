@@ -27,7 +27,7 @@ constexpr Duration kOneRequest = std::chrono::seconds(1);
 constexpr size_t kUnsyncedLogged = 20;
 constexpr Duration kFlushForSuccessor = std::chrono::seconds(4);
 constexpr std::chrono::milliseconds kLogWaitAtHandOver(20);
-// Stands for the directory of `subdir` until a master has answered. No file has this number, so calls fail.
+// Stands for the directory of `subdir` until a master has answered. No file has this number.
 constexpr InodeId kUnknownRoot{uint64_t{1} << 61};
 constexpr Duration kFindRootAgain = std::chrono::seconds(1);
 constexpr Duration kListenAgain = std::chrono::seconds(1);
@@ -196,7 +196,7 @@ Task<Result<void>> MountProcess::mount_new() {
   if (!root) co_return root.error();
   kept_.root = root->value;
   keep_mount();
-  session_ = std::make_unique<FuseSession>(world_, *file_system_, options_, *root, guardian_.loop());
+  create_session();
   Result<void> mounted = session_->mount();
   if (!mounted) co_return mounted;
   guardian_.mounted(session_->connection(), session_->device());
@@ -206,17 +206,28 @@ Task<Result<void>> MountProcess::mount_new() {
   co_return initialised;
 }
 
+void MountProcess::create_session() {
+  session_ = std::make_unique<FuseSession>(world_, *file_system_, options_, InodeId(kept_.root), guardian_.loop());
+  if (InodeId(kept_.root) == kUnknownRoot) session_->set_root_finder([this] { return learn_root(); });
+}
+
+// Runs once for each waiting call, so that each has its own timeout. The first result counts.
+Task<Result<void>> MountProcess::learn_root() {
+  const Result<InodeId> root = co_await find_root(file_system_.get(), options_.subdir);
+  if (InodeId(kept_.root) != kUnknownRoot) co_return Result<void>();
+  if (!root) co_return root.error();
+  kept_.root = root->value;
+  keep_mount();
+  session_->set_root(*root);
+  co_return Result<void>();
+}
+
 // The mount stays even if the directory does not exist: otherwise programs would write below the mountpoint.
 Task<void> MountProcess::find_root_later() {
-  for (std::string reported; !tasks_.stop_requested();) {
-    const Result<InodeId> root = co_await find_root(file_system_.get(), options_.subdir);
-    if (root) {
-      kept_.root = root->value;
-      keep_mount();
-      session_->set_root(*root);
-      co_return;
-    }
-    if (file_system_->session() && std::exchange(reported, root.error().message()) != root.error().message())
+  for (std::string reported; InodeId(kept_.root) == kUnknownRoot && !tasks_.stop_requested();) {
+    const Result<void> found = co_await learn_root();
+    if (found) co_return;
+    if (file_system_->session() && std::exchange(reported, found.error().message()) != found.error().message())
       log_error("mount.no_subdir", "mountpoint={} error={}", quoted(options_.mountpoint), quoted(reported));
     (void)co_await tasks_.sleep_for(kFindRootAgain);
   }
@@ -260,7 +271,7 @@ void MountProcess::keep_mount() {
 }
 
 Result<void> MountProcess::take_over() {
-  session_ = std::make_unique<FuseSession>(world_, *file_system_, options_, InodeId(kept_.root), guardian_.loop());
+  create_session();
   Result<void> taken = session_->take_over(*options_.succession, std::move(inherited_device_));
   if (!taken) return taken;
   if (InodeId(kept_.root) != kUnknownRoot) tasks_.spawn(file_system_->set_subdir(InodeId(kept_.root)));

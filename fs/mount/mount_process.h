@@ -50,6 +50,8 @@ class MountProcess {
   Task<Result<void>> start();
   Result<void> open_memory();
   Task<Result<void>> mount_new();
+  void create_session();
+  Task<Result<void>> learn_root();
   Task<void> find_root_later();
   Result<void> take_over();
   void keep_mount();

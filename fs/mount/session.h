@@ -43,6 +43,7 @@ class FuseSession {
   const KernelConnection& connection() const { return connection_; }
   int device();
   // See FuseServer.
+  void set_root_finder(FuseServer::FindRoot find_root) { server_.set_root_finder(std::move(find_root)); }
   void set_root(InodeId root) { server_.set_root(root); }
   // Updates the gauges.
   void collect() { server_.collect(); }

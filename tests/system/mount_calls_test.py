@@ -13,6 +13,7 @@ import subprocess
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
 from support.hosts import reserved_port
@@ -327,6 +328,30 @@ def mount_anyway_hides_the_mountpoint_until_a_master_answers(cluster):
     wait_for_data("the directory that was missing", lambda: "file" in names(paths["missing"]))
 
 
+def calls_that_wait_for_a_late_subdir_succeed(cluster):
+    cluster.up()
+    path, subdir = cluster.mount(), "a/b/c/d/e/f/g/h"
+    os.makedirs(f"{path}/{subdir}/inside")
+    os.setxattr(f"{path}/{subdir}", "trusted.mark", b"1")
+    inode = os.stat(f"{path}/{subdir}").st_ino
+    cluster.umount(path)
+    masters = cluster.masters()
+    cluster.kill("master")
+    cluster.mounts.append(path)
+    run([CAIRN, "mount", masters, path, "-o", f"mount_anyway,mount_timeout=1,master_timeout={PATIENCE},subdir={subdir}"])
+    top = os.open(path, os.O_PATH)  # the kernel does not repeat calls on a descriptor
+    calls = [lambda: os.listdir(path) == ["inside"], lambda: os.fstat(top).st_ino == inode, lambda: os.fstatvfs(top).f_blocks > 0,
+             lambda: os.getxattr(path, "trusted.mark") == b"1", lambda: os.mkdir(f"{path}/inside/new") is None]
+    with ThreadPoolExecutor(len(calls)) as pool:
+        try:
+            results = [pool.submit(call) for call in calls]
+            wait_for("the calls to wait", lambda: cluster.metrics(path)["cairn_fuse_requests_waiting"] == len(calls))
+        finally:
+            cluster.start("master")
+    os.close(top)
+    assert [result.result() for result in results] == [True] * len(calls)
+
+
 def synchronous_writes_outlive_the_mount(cluster):
     """All ways to write with O_SYNC and O_DSYNC: when the call returns, the mount may die immediately. Includes
     files that another mount is using."""
@@ -491,4 +516,4 @@ main([umount_reports_losses_without_a_log_file,
       a_read_has_all_appends_while_more_follow,
       the_term_signal_keeps_stores_into_mappings, the_term_signal_waits_only_once_for_the_masters,
       a_mount_leaves_its_callers_process_group_when_it_is_ready,
-      mount_anyway_hides_the_mountpoint_until_a_master_answers])
+      mount_anyway_hides_the_mountpoint_until_a_master_answers, calls_that_wait_for_a_late_subdir_succeed])
