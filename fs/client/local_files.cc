@@ -255,6 +255,7 @@ void LocalFiles::forgotten(InodeId id) {
   if (file.opens == 0) unpark(*inode);
   if (file.removed == LocalFile::Removed::kKept && !in_use(*inode)) drop_removed(*inode);
   if (file.opens == 0 && inode->uses == 0 && inode->opening == 0 && !file.writer) {
+    if (file.reader) file.reader->drop_fetched();  // charges the rate limits
     inodes_.drop_file(*inode);
   } else {
     inodes_.work_on(*inode);  // drop_idle() deletes it later

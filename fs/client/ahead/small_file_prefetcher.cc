@@ -173,7 +173,10 @@ void SmallFilePrefetcher::fetch_directory_if_worthwhile(const Inode& directory, 
     unread.push_back(file);
     bytes += file->attributes.size;
   }
-  const double rate = std::min(kBytesPerSecond, static_cast<double>(shared_.link.limit_bytes()) / trip);
+  double rate = std::min(kBytesPerSecond, static_cast<double>(shared_.link.limit_bytes()) / trip);
+  // Files that stay unread use up the program's allowance, too.
+  if (const std::shared_ptr<RateListener> limits = shared_.master.rate_listener())
+    rate = std::min(rate, static_cast<double>(limits->bytes_per_second(directory.id())));
   const double cost = static_cast<double>(unread.size()) * kFileSeconds + static_cast<double>(bytes) / rate;
   if (cost > spent || bytes > shared_.ahead_memory.free() / kPartOfMemoryMax) return;
   state.reads = 0;

@@ -163,6 +163,14 @@ uint64_t FileReader::take_fetched_bytes(uint64_t bytes_max) {
   return awaited + ahead;
 }
 
+// The kernel may never have heard of a file that was fetched in vain, so this charges its directory.
+void FileReader::charge_unread(uint64_t kept_bytes) {
+  if (ahead_bytes_ <= kept_bytes) return;
+  const uint64_t unread = std::exchange(ahead_bytes_, kept_bytes) - kept_bytes;
+  if (const std::shared_ptr<RateListener> limits = shared_.master.rate_listener())
+    limits->charge_bytes(inode_.parent ? inode_.parent : inode_.id(), unread);
+}
+
 // ---------------------------------------------------------------- the disk cache
 
 std::optional<DiskCache::Block> FileReader::cached_block(const ReplicaAddress& replica, const ChunkPlace& place,
@@ -252,6 +260,7 @@ Task<void> FileReader::fetch_piece(FetchedPieces::PiecePtr piece) {
 }
 
 void FileReader::drop_fetched() {
+  charge_unread(0);
   if (!pieces_.empty()) shared_.fetched.notify_all();
   pieces_.clear();
   streams_.clear();
@@ -260,6 +269,8 @@ void FileReader::drop_fetched() {
 
 void FileReader::expire() {
   if (!pieces_.empty() && shared_.world.clock().now() > used_at_ + kKeptUnread) drop_fetched();
+  // Streams skip pieces. The disk cache fetches whole blocks, so it may have more than the pieces.
+  charge_unread(pieces_.bytes() + kCacheBlockBytes);
 }
 
 }  // namespace cairn

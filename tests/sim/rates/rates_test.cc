@@ -158,6 +158,19 @@ class RateLimits : public Kernels {
     ASSERT_EQ(run(mount, kernel(mount).fsync(file)), 0);
     ASSERT_EQ(run(mount, kernel(mount).close(file)), 0);
   }
+  // By mount 0, from chunkservers.
+  uint64_t fetched_bytes() {
+    double sum = 0;
+    for (const char* from : {"machine", "domain", "elsewhere"})
+      sum += cluster_->mount_node(0).metrics().counter("cairn_client_read_bytes_total", "", {{"from", from}}).value();
+    return static_cast<uint64_t>(sum);
+  }
+  void read_start(const std::string& path, uint64_t bytes) {
+    FilePtr file = open(0, path, O_RDONLY);
+    for (uint64_t offset = 0; offset < bytes; offset += 32 * kKiB)
+      read(0, file, offset, 32 * kKiB);
+    ASSERT_EQ(run(0, kernel(0).close(std::move(file))), 0);
+  }
 
   InodeId slow_;
 };
@@ -214,6 +227,39 @@ TEST_F(RateLimits, ReadsKeepTheLimitAndCacheHitsDoNotWait) {
   const uint64_t answers = kernel(0).answers();
   EXPECT_LT(time_of(0, read_to_end(&kernel(0), open(0, "/slow/data", O_RDONLY), bytes)), 1s);
   EXPECT_GT(kernel(0).answers() - answers, 100U) << "the kernel's own cache has answered";
+}
+
+TEST_F(RateLimits, ALowLimitKeepsTheMountFromFetchingAWholeDirectory) {
+  constexpr uint64_t kFiles = 30, kRead = 20, kFileBytes = 8 * kKiB;
+  start_with_trees();
+  for (uint64_t i = 0; i < 2 * kFiles; ++i)
+    make_file(1, (i < kFiles ? "/slow/" : "/fast/") + std::to_string(i % kFiles), kFileBytes);
+  limit({.bytes_per_second = 512 * kKiB});
+  pass(10s);  // the writer lowers its leases
+  const auto fetched_in = [&](const std::string& directory) {
+    const uint64_t before = fetched_bytes();
+    for (uint64_t i = kRead; i > 0; --i)
+      read_start(directory + std::to_string(i), kFileBytes);
+    pass(1s);
+    return fetched_bytes() - before;
+  };
+  EXPECT_EQ(fetched_in("/slow/"), kRead * kFileBytes);
+  EXPECT_GT(fetched_in("/fast/"), kRead * kFileBytes);
+}
+
+TEST_F(RateLimits, DataThatIsReadAheadInVainIsCharged) {
+  constexpr uint64_t kRate = 256 * kKiB, kRead = 3 * kMiB;
+  start_with_trees();
+  make_file(1, "/slow/data", 6 * kMiB);
+  limit({.bytes_per_second = kRate});
+  const FilePtr next = open(0, "/slow/next");
+  pass(10s);  // the writer lowers its leases
+  const TimePoint began = now();
+  read_start("/slow/data", kRead);
+  pass(2s);
+  write(0, next, 0, "waits for the debt");
+  ASSERT_GT(fetched_bytes(), kRead + 4 * kRate);
+  EXPECT_GE(now() - began + 1s, fetched_bytes() * 1000 / kRate * 1ms);
 }
 
 TEST_F(RateLimits, WriteBackDoesNotWaitButIsCharged) {
