@@ -51,6 +51,7 @@ cairn_executable(cairn
     mount_words.cc
     output.cc
     rate_options.cc
+    time_options.cc
     trace_output.cc
     usage.cc
   DEPS cairn::change_watch cairn::dashboard cairn::mirror_commands cairn::admin cairn::typed_values cairn::mount cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)

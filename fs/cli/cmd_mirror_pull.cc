@@ -7,6 +7,7 @@
 #include "fs/admin/trees/snapshots.h"
 #include "fs/cli/cmd_mirror.h"
 #include "fs/cli/output.h"
+#include "fs/cli/time_options.h"
 #include "fs/cli/typed_values.h"
 
 namespace cairn {
@@ -126,6 +127,7 @@ Result<int> run_pull(const MirrorArguments& arguments) {
     const Result<void> fits = mirror::check_kept_count(*command.options.keep, command.options.every_ms);
     if (!fits) return complain("mirror pull: " + fits.error().context, kExitUsage);
   }
+  report_locking_rule(path, command.options.lock_ms.value_or(0));
   report_pull_events(command.options, arguments);
   bool is_news = true;  // the first round, and the first one after a failure
   bool has_failed = false;

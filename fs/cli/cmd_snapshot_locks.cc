@@ -1,8 +1,8 @@
 #include "fs/cli/cmd_snapshot_locks.h"
 
-#include <chrono>
 #include <filesystem>
 #include <memory>
+#include <unistd.h>
 #include <utility>
 
 #include "fs/admin/files/mounted_file.h"
@@ -12,6 +12,7 @@
 #include "fs/admin/trees/snapshot_restore.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
+#include "fs/cli/time_options.h"
 #include "fs/cli/typed_values.h"
 
 namespace cairn {
@@ -22,11 +23,6 @@ struct SnapshotLockArguments {
   uint64_t lock_ms = 0;
   std::optional<int64_t> since;
 };
-
-int64_t lock_clock_ns() {
-  const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
-  return now.count();
-}
 
 Result<uint64_t> parse_lock_ms(const std::string& text) {
   Result<uint64_t> ms = parse_typed_duration_ms(text);
@@ -43,6 +39,7 @@ Result<void> run_snapshot_lock(const SnapshotLockArguments& arguments) {
       directory ? lock_snapshot(*directory, place->name, arguments.lock_ms) : directory.error();
   if (!left) return left.error();
   print_line("{}: locked until {}", arguments.path, lock_end_text(*left));
+  if (::isatty(STDOUT_FILENO) == 0) report_lock(arguments.path, left);  // a terminal would show it twice
   return {};
 }
 
@@ -85,8 +82,12 @@ Result<void> run_snapshot_unlock(const SnapshotLockArguments& arguments) {
 
 }  // namespace
 
-std::string lock_end_text(uint64_t locked_ms) {
-  return locked_ms == 0 ? "-" : local_time_text(lock_clock_ns() + static_cast<int64_t>(locked_ms) * 1'000'000);
+void report_lock(const std::string& path, const Result<uint64_t>& left_ms) {
+  if (!left_ms) {
+    complain(path + ": cannot read the end of its lock", left_ms.error());
+  } else {
+    complain(path + (*left_ms == 0 ? ": its lock has already ended" : ": locked until " + lock_end_text(*left_ms)));
+  }
 }
 
 int show_locked_snapshots(const std::string& path, const std::string& masters, bool json) {
@@ -133,15 +134,13 @@ void add_snapshot_lock_commands(CLI::App& snapshot, Action& action) {
   CLI::App* unlock = add("unlock", "End locks early; only as root on a master's machine", run_snapshot_unlock);
   unlock->add_option("path", arguments->path,
                      "DIRECTORY/.snapshots/NAME, or with --since a directory; on a mount, or from the cluster's root");
-  add_typed_option(
-      *unlock, "--since", arguments->since,
-      [](const std::string& text) { return parse_typed_time_ns(text, lock_clock_ns()); }, "TIME",
-      "End all locks that have begun since then, and all schedules that were changed since then");
+  add_typed_option(*unlock, "--since", arguments->since, parse_past_time_ns, "TIME",
+                   "End all locks that have begun since then, and all schedules that were changed since then");
   add_masters_option(*unlock, arguments->masters);
   unlock->footer(
       "Examples:\n"
       "  cairn snapshot unlock /db/.snapshots/monday\n"
-      "  cairn snapshot unlock --since '2026-12-25 18:00'   # after an attack");
+      "  cairn snapshot unlock --since 2026-12-25T17:30:00Z   # after an attack; Z means UTC");
 }
 
 }  // namespace cairn

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "fs/cli/commands.h"
+#include "fs/cli/time_options.h"
 
 namespace cairn {
 
@@ -11,7 +12,7 @@ namespace cairn {
 void add_snapshot_lock_commands(CLI::App& snapshot, Action& action);
 // `snapshot list --locked`. `path` may be empty; otherwise it chooses the cluster. Returns the exit status.
 int show_locked_snapshots(const std::string& path, const std::string& masters, bool json);
-// When a lock ends, by this machine's clock; "-" for none.
-std::string lock_end_text(uint64_t locked_ms);
+// Prints on standard error when the lock of the snapshot at `path` ends, because "36m" are not months.
+void report_lock(const std::string& path, const Result<uint64_t>& left_ms);
 
 }  // namespace cairn

@@ -1,6 +1,5 @@
 // cairn watch: prints the changes below a directory (docs/watch.md).
 #include <cerrno>
-#include <chrono>
 #include <cstdio>
 #include <filesystem>
 #include <memory>
@@ -16,7 +15,7 @@
 #include "fs/cli/commands.h"
 #include "fs/cli/interrupts.h"
 #include "fs/cli/output.h"
-#include "fs/cli/typed_values.h"
+#include "fs/cli/time_options.h"
 
 namespace cairn {
 namespace {
@@ -44,8 +43,7 @@ Result<ChangeWatch::Start> parse_since(const std::string& text) {
   if (text.starts_with(kSnapshotPrefix) && text != kSnapshotPrefix)
     return ChangeWatch::Start{.request = {.snapshot = text.substr(kSnapshotPrefix.size())}};
   if (const std::optional<WatchPosition> position = parse_position(text)) return start_at(*position);
-  const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
-  const Result<int64_t> since = parse_typed_time_ns(text, now.count());
+  const Result<int64_t> since = parse_past_time_ns(text);
   if (since) return ChangeWatch::Start{.request = {.since = *since}};
   return refuse_text(text,
                      "is not a start: use an age such as 2d, a time such as '2026-12-25 18:00', "

@@ -20,6 +20,7 @@
 #include "fs/admin/mirror/unit_options.h"
 #include "fs/admin/setup/join_token.h"
 #include "fs/cli/mount_words.h"
+#include "fs/cli/typed_values.h"
 #include "fs/dashboard/history.h"
 #include "fs/fuse/replay/replay_request.h"
 #include "fs/mount/replay/watch_scan.h"
@@ -68,7 +69,16 @@ void token(std::string_view text) {
   CHECK(twice && *twice == *once);
 }
 
+void point_in_time(std::string_view text) {
+  constexpr int64_t kSecondNs = 1'000'000'000;
+  constexpr int64_t kEndOf2199Ns = 7'258'118'400 * kSecondNs;
+  const Result<int64_t> ns = parse_typed_time_ns(text, 0);
+  if (ns && *ns >= 0 && *ns < kEndOf2199Ns)
+    CHECK(parse_typed_time_ns(utc_text(*ns), 0).value() == *ns - *ns % kSecondNs);
+}
+
 void words(std::string_view text) {
+  point_in_time(text);
   Result<Address> address = parse_address(text);
   if (address) {
     Result<Address> again = parse_address(to_string(*address));

@@ -14,7 +14,7 @@ RANDOMNESS = ["common/runtime/*", "common/sim/*", "common/base/random.cc"]
 # These programs only make blocking calls on a mount, like any other program. They have no event loop, and never run in
 # the simulator.
 ON_A_MOUNT = ["fs/csi/*", "tests/kubernetes/*", "fs/cli/cmd_snapshot*.cc", "fs/cli/cmd_trash.cc", "fs/cli/cmd_watch.cc",
-              "fs/admin/changes/change_watch.cc", "fs/admin/files/warm.cc"] + [
+              "fs/cli/time_options.cc", "fs/admin/changes/change_watch.cc", "fs/admin/files/warm.cc"] + [
     f"fs/admin/trees/{name}.cc" for name in ("mounted_directory", "quotas", "snapshot_diff", "snapshots", "trash_restore")]
 # Compares with the times that systemd reports.
 BESIDE_SYSTEMD = ["fs/admin/setup/systemd_unit.cc"]

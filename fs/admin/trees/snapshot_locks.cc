@@ -18,7 +18,11 @@ Result<void> check_can_lock(const MountedDirectory& directory, uint64_t lock_ms)
 Result<uint64_t> lock_snapshot(const MountedDirectory& directory, const std::string& name, uint64_t lock_ms) {
   Result<void> done = check_can_lock(directory, lock_ms);
   if (done) done = directory.apply(SnapshotOp{.name = name, .lock_ms = lock_ms, .lock_only = true});
-  const Result<TreeInfoReply> info = done ? directory.settings_and_snapshots() : done.error();
+  return done ? lock_left_ms(directory, name) : done.error();
+}
+
+Result<uint64_t> lock_left_ms(const MountedDirectory& directory, const std::string& name) {
+  const Result<TreeInfoReply> info = directory.settings_and_snapshots();
   if (!info) return info.error();
   const auto snapshot = std::ranges::find(info->snapshots, name, &SnapshotInfo::name);
   return snapshot == info->snapshots.end() ? uint64_t{0} : snapshot->locked_ms;

@@ -27,6 +27,25 @@ TEST(TypedTime, IsAnAgeOrADate) {
     EXPECT_THAT(refusal_of(parse_typed_time_ns(text, 0)), HasSubstr("not a valid time")) << text;
 }
 
+TEST(TypedTime, TakesRfc3339AndTheTimesThatCairnPrints) {
+  for (const char* text :
+       {"2026-12-25T13:00:00+01:00", "2026-12-25t12:00:00z", "2026-12-25 06:30:00-05:30", "2026-12-26T02:00:00+1400",
+        "2026-12-25 13:00:00.000000000 +0100", "2026-12-25T04:00-08", "2026-12-25T11:59:60Z", "2026-12-25 12:00 UTC",
+        "2026-12-25 12:00:00 UTC", "2026-12-25T12-00-00Z", "2026-12-25T12-00-00Z-2", "auto-2026-12-25T12-00-00Z",
+        "/mnt/db/.snapshots/before-resync-2026-12-25T12-00-00Z"})
+    EXPECT_EQ(parse_typed_time_ns(text, 0).value_or(0), kNoonNs) << text;
+  EXPECT_EQ(parse_typed_time_ns("2026-12-25T12:00:00.012345Z", 0).value_or(0), kNoonNs + 12'345'000);
+  EXPECT_EQ(parse_typed_time_ns("2026-12-25T13:00:00,1234567891+01:00", 0).value_or(0), kNoonNs + 123'456'789);
+}
+
+TEST(TypedTime, GuessesNoZone) {
+  for (const char* text :
+       {"2026-12-25 13:00 CET", "2026-12-25T12-00-00", "2026-12-25-05", "2026-12-25T12:00+1", "2026-12-25T12:00+1:00",
+        "2026-12-25T12:00+130", "2026-12-25T12:00+24:00", "2026-12-25T12:00Z+01", "2026-12-25T12:00:00.Z",
+        "2026-12-25T24:00Z", "auto-2026-13-25T12-00-00Z"})
+    EXPECT_THAT(refusal_of(parse_typed_time_ns(text, 0)), HasSubstr("not a valid time")) << text;
+}
+
 TEST(DurationInUnits, IsANumberOfThemOrHasItsOwnUnit) {
   EXPECT_EQ(parse_timeout_s("120").value(), 120U);
   EXPECT_EQ(parse_timeout_s("2min").value(), 120U);
