@@ -253,6 +253,8 @@ void ConfigScheme::list(std::string key, std::vector<std::string>* value, ListRu
       }
     } else if (auto* given = std::get_if<std::vector<std::string>>(&found)) {
       parts = *given;
+    } else if (auto* one = std::get_if<std::string>(&found); one && !one->empty() && !one->contains(',')) {
+      parts = {*one};  // with a comma, it could be one path or several elements
     } else {
       return false;
     }

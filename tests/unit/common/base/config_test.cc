@@ -83,6 +83,15 @@ TEST(Config, SizesMayBeBytes) {
   EXPECT_EQ(s.cache_bytes, 2 * kMiB);
 }
 
+TEST(Config, AListOfOneStringNeedsNoBrackets) {
+  Settings s;
+  ConfigScheme scheme = make_scheme(s);
+  ASSERT_TRUE(scheme.load_text(R"(rpc.masters = "x:1")", "m.toml").has_value());
+  EXPECT_THAT(s.masters, ElementsAre("x:1"));
+  for (const char* line : {R"(rpc.masters = "x:1,y:1")", R"(rpc.masters = "")"})
+    EXPECT_THAT(error_of(line), HasSubstr(R"(must be a list of strings, such as ["a", "b"])")) << line;
+}
+
 TEST(Config, WhatIsNotNamedKeepsItsDefault) {
   Settings s;
   ConfigScheme scheme = make_scheme(s);
