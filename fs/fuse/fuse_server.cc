@@ -2,14 +2,18 @@
 
 #include "fs/fuse/fuse_server.h"
 
+#include <algorithm>
 #include <cstdarg>
 #include <cstdio>
+#include <fcntl.h>
 #include <fuse_log.h>
 #include <fuse_lowlevel.h>
 #include <linux/fuse.h>
+#include <unistd.h>
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/runtime/owned_file.h"
 #include "fs/fuse/read_answers.h"
 #include "fs/fuse/replay/event_replay.h"
 #include "fs/fuse/requests.h"
@@ -34,6 +38,22 @@ constexpr Duration kGiveUpSlack = std::chrono::seconds(30);
   while (text.ends_with('\n'))
     text.remove_suffix(1);
   log_at(level <= FUSE_LOG_ERR ? LogLevel::kError : LogLevel::kInfo, "fuse.libfuse", "message={}", quoted(text));
+}
+
+// Returns the first lines that this process and its children print on standard error during `work`. Uses a pipe,
+// because AppArmor does not let a confined child inherit an arbitrary file.
+std::string capture_standard_error(const std::function<void()>& work) {
+  const OwnedFile original(::fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0));
+  int ends[2] = {-1, -1};
+  const bool captures = original && ::pipe2(ends, O_CLOEXEC | O_NONBLOCK) == 0;
+  const OwnedFile reader(ends[0]), writer(ends[1]);
+  if (captures) ::dup2(writer.fd(), STDERR_FILENO);
+  work();
+  if (!captures) return {};
+  ::dup2(original.fd(), STDERR_FILENO);
+  char text[4096];
+  const ssize_t length = ::read(reader.fd(), text, sizeof text);
+  return {text, length > 0 ? static_cast<size_t>(length) : 0};
 }
 
 // fuse_session_unmount() frees libfuse's copy of the mountpoint. It affects the mount itself only while the connection
@@ -85,9 +105,28 @@ Result<void> FuseServer::open(std::vector<std::string> arguments) {
   return {};
 }
 
-Result<void> FuseServer::mount(const std::string& mountpoint) {
-  if (fuse_session_mount(session_.get(), mountpoint.c_str()) != 0)
-    return Error(ErrorCode::kIo, "mounting on " + mountpoint + " failed");
+// The system's reason for a refusal exists only as text, which libfuse logs, or fusermount3 prints on standard error.
+Result<void> FuseServer::mount(const std::string& mountpoint, bool captures_messages) {
+  bool mounted = false;
+  auto call_libfuse = [&] { mounted = fuse_session_mount(session_.get(), mountpoint.c_str()) == 0; };
+  std::string printed;
+  if (captures_messages) {
+    fuse_set_log_func(nullptr);  // selects standard error
+    printed = capture_standard_error(call_libfuse);
+    fuse_set_log_func(log_of_libfuse);
+  } else {
+    call_libfuse();
+  }
+  while (printed.ends_with('\n'))
+    printed.pop_back();
+  std::ranges::replace(printed, '\n', ' ');
+  if (!mounted) {
+    const std::string reason = printed.empty() ? "" : " (" + printed + ")";
+    return Error(ErrorCode::kIo, "mounting on " + mountpoint + " failed" + reason +
+                                     ": a container needs the capability SYS_ADMIN, and AppArmor or SELinux must allow "
+                                     "this mountpoint (see dmesg)");
+  }
+  if (!printed.empty()) log_info("fuse.libfuse", "message={}", quoted(printed));
   return {};
 }
 

@@ -53,8 +53,9 @@ class FuseServer {
 
   // Creates libfuse's session from command-line arguments.
   Result<void> open(std::vector<std::string> arguments);
-  // Mounts the open session in the kernel.
-  Result<void> mount(const std::string& mountpoint);
+  // Mounts the open session in the kernel. With `captures_messages`, an error contains the system's reason. Standard
+  // error is then redirected during the call, so the log must not use it.
+  Result<void> mount(const std::string& mountpoint, bool captures_messages);
   // The descriptor of /dev/fuse, after mount() or attach().
   int device() const;
   // Requests come from this device from now on. It must outlive the server. `fd` is the descriptor for libfuse.

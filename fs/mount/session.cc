@@ -93,9 +93,10 @@ FuseSession::FuseSession(RealWorld& world, FileSystem& file_system, const MountO
 
 Result<void> FuseSession::mount() {
   Result<void> opened = server_.open(libfuse_arguments(options_));
-  if (opened) opened = server_.mount(options_.mountpoint);
+  // Without a file, the log goes to standard error, where the user also sees the system's reason for a refusal.
+  if (opened) opened = server_.mount(options_.mountpoint, /*captures_messages=*/!options_.log_file.empty());
   if (!opened && !options_.selinux_options.empty())
-    return Error(opened.code(), opened.error().context + ": does SELinux run here, and know " +
+    return Error(opened.code(), opened.error().context + "; does SELinux run here, and know " +
                                     options_.selinux_options.front() + "?");
   if (!opened) return opened;
   std::vector<KernelMount> mounts = kernel_mounts();

@@ -1,5 +1,4 @@
-// Checks whether an ordinary user can mount. fusermount3 would refuse, too, but its message is lost when the mount's
-// process is in the background. So these checks come first, and explain the error.
+// Checks whether an ordinary user can mount. fusermount3 would refuse, too, but these errors also name the remedy.
 #pragma once
 
 #include <string>

@@ -92,6 +92,18 @@ def selinux_labels_reach_the_kernel(cluster):
     assert label in read(trace).decode().replace("\\", "")
 
 
+def a_refused_mount_shows_the_reason(cluster):
+    """After EPERM, libfuse calls fusermount3, which prints the reason. It logs other errors itself."""
+    start(cluster, 0)
+    mountpoint = f"{cluster.folder}/mnt"
+    os.mkdir(mountpoint)
+    for error, reason in (("EPERM", "Operation not permitted"), ("EACCES", "Permission denied")):
+        done = run(["strace", "-f", "-e", "trace=mount", "-e", f"inject=mount:error={error}", "-o", os.devnull,
+                    CAIRN, "mount", cluster.masters(), mountpoint], check=False)
+        assert done.returncode == 1 and reason in done.stdout and "SYS_ADMIN" in done.stdout, done.stdout
+
+
 hide_other_mounts()
 main([purge_stays_on_its_mount, a_rollback_names_a_mountpoint_before_it_begins, daemons_keep_no_lock_of_their_caller,
-      a_kernel_that_would_show_old_sizes_is_refused, the_doctor_judges_the_kernel_by_its_offer, selinux_labels_reach_the_kernel])
+      a_kernel_that_would_show_old_sizes_is_refused, the_doctor_judges_the_kernel_by_its_offer, selinux_labels_reach_the_kernel,
+      a_refused_mount_shows_the_reason])
