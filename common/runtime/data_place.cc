@@ -93,12 +93,20 @@ std::optional<std::string> unmounted_above(const std::string& folder, const std:
   if (wanted.empty()) return std::nullopt;
   const auto mounted = places_in(mounts);
   std::error_code failed;
+  const std::filesystem::path named = std::filesystem::absolute(folder, failed).lexically_normal();
+  // A line may reach its mountpoint through a symbolic link, as where /srv is /var/srv. Only the directory's own path
+  // is resolved, because the other mountpoints may hang.
+  std::map<std::string, std::string> aliases;  // by the real path
+  for (std::filesystem::path place = named; place.has_relative_path(); place = place.parent_path()) {
+    if (wanted.contains(place)) aliases[std::filesystem::weakly_canonical(place, failed)] = place;
+  }
   std::filesystem::path place = std::filesystem::weakly_canonical(std::filesystem::absolute(folder, failed), failed);
   if (failed) return std::nullopt;
   for (; place.has_relative_path(); place = place.parent_path()) {
     const std::string name = place.string();
     if (mounted.contains(name)) return std::nullopt;
     if (wanted.contains(name)) return name;
+    if (aliases.contains(name)) return aliases[name];
   }
   return std::nullopt;
 }

@@ -38,6 +38,21 @@ TEST(DataPlace, ALineOfFstabWithoutAMountIsSeen) {
   std::filesystem::remove_all(folder);
 }
 
+TEST(DataPlace, ALineOfFstabMayLeadThroughASymbolicLink) {
+  std::string top = testing::TempDir() + "cairn-linked-XXXXXX";
+  ASSERT_NE(::mkdtemp(top.data()), nullptr);
+  top = std::filesystem::canonical(top);
+  std::filesystem::create_directories(top + "/var/srv/disk1");
+  std::filesystem::create_directory_symlink("var/srv", top + "/srv");
+  std::ofstream(top + "/fstab") << "UUID=1 " << top << "/srv/disk1 ext4 nofail 0 2\n";
+  const auto above = [&] { return unmounted_above(top + "/srv/disk1/cairn", top + "/fstab", top + "/mounts"); };
+  std::ofstream(top + "/mounts") << "/dev/sda " << top << "/var ext4 rw 0 0\n";
+  EXPECT_EQ(above(), top + "/srv/disk1");
+  std::ofstream(top + "/mounts") << "/dev/sdb " << top << "/var/srv/disk1 ext4 rw 0 0\n";
+  EXPECT_EQ(above(), std::nullopt);
+  std::filesystem::remove_all(top);
+}
+
 TEST(DataPlace, TheFilesystemIsThatOfTheLastMountAbove) {
   const std::string mounts = testing::TempDir() + "cairn-filesystems";
   std::ofstream(mounts) << "/dev/sda / ext4 rw 0 0\n/dev/sdb /pool xfs rw 0 0\ntank /pool zfs rw 0 0\n"
