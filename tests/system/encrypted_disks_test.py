@@ -111,6 +111,7 @@ def boot_late(vm, order):
     vm.reboot()
     wait_until(vm, "systemctl show -P NRestarts cairn-master | grep -vx 0")
     assert "/dev/mapper" not in vm.run(f"sleep {LATE_SECONDS}; findmnt")
+    vm.run(f"tpm2_pcrextend 7:sha256={'1' * 64}")  # as after an update of Secure Boot
     for name in order:
         directory, key = DISKS[name]
         unlock = "systemctl start tangd.socket" if key == TANG else f"touch /run/unlock-{name}"
