@@ -106,12 +106,18 @@ def masters_find_each_other_and_never_create_a_second_cluster(cluster):
         servers.kill(*servers.processes)
 
 
-def a_master_waits_for_its_disk(cluster):
-    disk, fstab, address = f"{cluster.folder}/disk", f"{cluster.folder}/etc/fstab", f"unix:{cluster.folder}/master.sock"
-    for directory in (disk, os.path.dirname(fstab)):
+def missing_disk(cluster, program):
+    """Returns a mountpoint, and the command that runs the program with an fstab that has a disk for it."""
+    disk, etc = f"{cluster.folder}/disk", f"{cluster.folder}/etc"
+    for directory in (disk, etc):
         os.mkdir(directory)
-    write(fstab, f"UUID=1 {disk} ext4 nofail 0 2\n".encode())
-    with_fstab = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc && exec "$@"', os.path.dirname(fstab), f"{BIN}/cairn-master"]
+    write(f"{etc}/fstab", f"UUID=1 {disk} ext4 nofail 0 2\n".encode())
+    return disk, ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc && exec "$@"', etc, f"{BIN}/{program}"]
+
+
+def a_master_waits_for_its_disk(cluster):
+    disk, with_fstab = missing_disk(cluster, "cairn-master")
+    address = f"unix:{cluster.folder}/master.sock"
     settings = [f"--set=master.folder={disk}/master", f"--set=master.listen={address}", "--set=tls.mode=off"]
     prepare = [*settings, "--init", "--prepare"]
     for words in (prepare, [*settings, f"--set=master.group={address}"], [*settings, "--init"], [*settings, "--join"],
@@ -124,5 +130,29 @@ def a_master_waits_for_its_disk(cluster):
     run([*with_fstab, *prepare])
 
 
+def a_new_chunkserver_writes_nothing_in_place_of_a_missing_disk(cluster):
+    disk, with_fstab = missing_disk(cluster, "cairn-chunkserver")
+    other, log = f"{cluster.folder}/other", f"{cluster.folder}/output"
+    for directory in (f"{disk}/cairn", f"{disk}/index", other):
+        os.mkdir(directory)
+    settings = [f"--set=chunkserver.listen=unix:{cluster.folder}/server.sock", f"--set=chunkserver.masters=unix:{cluster.folder}/master.sock",
+                "--set=chunkserver.http=", "--set=tls.mode=off"]
+    for words in ([*settings, f"--set=store.directories={disk}/cairn"], [*settings, f"--set=store.directories={disk}"],
+                  ["--new-directory", f"{disk}/cairn"]):
+        done = run([*with_fstab, *words], check=False)
+        assert done.returncode == 1 and "/etc/fstab has a disk" in done.stdout, (words, done.stdout)
+
+    # With another disk it runs, and keeps that disk's index there.
+    settings += [f"--set=store.directories={disk}/cairn,{other}", f"--set=store.kinds={other}=hdd", f"--set=store.index={disk}/index"]
+    with open(log, "w") as output, subprocess.Popen([*with_fstab, *settings], stdout=output, stderr=output) as server:
+        try:
+            wait_for("the chunkserver", lambda: b" directories=1" in read(log) or server.poll() is not None)
+        finally:
+            server.kill()
+    assert os.path.isdir(f"{other}/kv"), read(log)
+    assert sorted(os.listdir(disk)) == ["cairn", "index"] and os.listdir(f"{disk}/cairn") == os.listdir(f"{disk}/index") == []
+
+
 if __name__ == "__main__":
-    main([masters_find_each_other_and_never_create_a_second_cluster, a_master_waits_for_its_disk])
+    main([masters_find_each_other_and_never_create_a_second_cluster, a_master_waits_for_its_disk,
+          a_new_chunkserver_writes_nothing_in_place_of_a_missing_disk])

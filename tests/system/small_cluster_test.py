@@ -1,5 +1,5 @@
 """Runs all commands of docs/production.md in their order, on three empty machines and the administrator's, and checks their
-effects. Then replaces a machine as in docs/recovery.md."""
+effects. Then replaces a machine as in docs/recovery.md, and boots one whose disks are dead."""
 
 import json
 import os
@@ -147,6 +147,38 @@ def a_lost_machine_is_replaced(c):
     c.hosts["node2"].run("seq 1000 | cmp - /mnt/cairn/written; diff -r /usr/share/doc/cairn /mnt/cairn/docs")
 
 
+def a_machine_boots_without_its_disks(c):
+    """A cluster of its own. Its lines in fstab name images that do not exist, and bind mounts stand in for working disks."""
+    host = c.hosts["alone"] = Host("alone", "10.0.0.31", installed_system(), c.network, c.folder)
+    host.start()
+    host.wait_booted()
+    line = c.manual.block("UUID=...")
+    host.write("/etc/fstab", "".join(line.replace("UUID=...", "/dead.img").replace("/disk1", place) for place in ("/disk1", "/var/lib/cairn")))
+    host.run("mkdir /disk1 master disk1; cairn cluster init ca --master 10.0.0.31:9400")
+    joins = [f"cairn cluster token ca --role {role} | cairn join --force {words}" for role, words in (("master", ""), ("chunkserver", "--disk /disk1"))]
+    written = "find /disk1 /var/lib/cairn -mindepth 1"
+    mount_disks = "mount --bind master /var/lib/cairn; mount --bind disk1 /disk1"
+    for join in joins:
+        status, output = host.attempt(join)
+        assert status != 0 and "but it is not mounted" in output, output
+    assert host.run(written) == ""
+
+    # Only fstab can stop these servers now: the master would create a cluster, and the chunkserver finds an empty directory.
+    host.run("\n".join(["install -d -o cairn -g cairn /disk1/cairn", mount_disks, *joins]))
+    host.run("""sed -i '/^.master.$/a group = ["10.0.0.31:9400"]' /etc/cairn/master.toml; grep ^group /etc/cairn/master.toml""")
+    host.stop()
+    host.start()
+    host.wait_booted()
+    host.run("systemctl is-active multi-user.target; systemctl is-failed disk1.mount")
+    assert "disk1.mount" in host.run("systemctl show -P After cairn-chunkserver").split()
+    for server in ("master", "chunkserver"):
+        c.wait_until("alone", f"systemctl show -P NRestarts cairn-{server} | grep -vx 0")
+        c.wait_until("alone", f"journalctl -u cairn-{server} | grep '/etc/fstab has a disk'")
+    assert host.run(written) == "/disk1/cairn\n"
+    host.run(mount_disks)
+    c.wait_until("alone", "systemctl is-active cairn-master && systemctl is-active cairn-chunkserver")
+
+
 def main():
     os.makedirs(BUILD, exist_ok=True)
     folder = tempfile.mkdtemp(prefix="small-cluster-test-", dir=BUILD)
@@ -154,7 +186,7 @@ def main():
     try:
         for step in (the_packages_are_installed, the_cluster_is_created, snapshots_are_scheduled, prometheus_reaches_all_servers,
                      the_metadata_is_backed_up, a_machine_dies, the_alerts_arrive_by_mail, the_machine_returns_and_mounts,
-                     a_lost_machine_is_replaced):
+                     a_lost_machine_is_replaced, a_machine_boots_without_its_disks):
             step(cluster)
             print(f"ok      {step.__name__}", flush=True)
     except NotHere as missing:
