@@ -14,6 +14,7 @@ from support.tree_tools import cairn, make_directory, read, snapshot_names, star
 
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/backups.md")
 IN_ACCESS = 1
+IMAGE_BYTES = 24 << 20
 
 
 def recipe(heading, mount, backup=""):
@@ -30,6 +31,18 @@ def files_read(directory, script, env):
         return {int(number) for number in re.findall(rb"file(\d+)", events.read() or b"")}
 
 
+def write_image(path):
+    """A sparse file, with data only in its middle."""
+    with open(path, "wb") as image:
+        image.seek(IMAGE_BYTES // 2)
+        image.write(b"data")
+        image.truncate(IMAGE_BYTES)
+
+
+def has_holes(path):
+    return os.stat(path).st_blocks * 512 < IMAGE_BYTES // 2  # borg keeps only holes that fill one of its chunks
+
+
 def backups_read_only_changed_files(cluster):
     (mount,) = start(cluster)
     db, kept, backup = f"{mount}/db", f"{mount}/db/.snapshots/backup", make_directory(f"{cluster.folder}/archives")
@@ -39,6 +52,7 @@ def backups_read_only_changed_files(cluster):
     make_directory(f"{db}/sub")
     for i in range(20):
         write(f"{db}/sub/file{i}", b"old")
+    write_image(f"{db}/image")
     run(["setfacl", "-m", "u:1000:rw", f"{db}/sub/file0"])
     wait_for("a later time", lambda: write(f"{db}/newest") or os.stat(f"{db}/newest").st_ctime_ns > os.stat(f"{db}/sub/file19").st_ctime_ns)
 
@@ -53,29 +67,32 @@ def backups_read_only_changed_files(cluster):
 
     out = {program: make_directory(f"{backup}/from {program}") for program in ("borg", "restic", "tar")}
     newest = run(["borg", "list", "--short", f"{backup}/borg"], env=env).stdout.split()[-1]
-    run(["borg", "extract", f"{backup}/borg::{newest}"], env=env, cwd=out["borg"])
+    run([*re.search(r"`(borg extract.*?)`", read(PAGE).decode())[1].split(), f"{backup}/borg::{newest}"], env=env, cwd=out["borg"])
     run(["restic", "-r", f"{backup}/restic", "restore", "latest", "--target", out["restic"]], env=env)
     for archive in sorted(glob.glob(f"{backup}/*.tar")):
         run(["tar", "-g", "/dev/null", "--acls", "--xattrs", "--xattrs-include=*", "-xf", archive, "-C", out["tar"]])
     for restored in (out["borg"] + kept, out["restic"] + kept, out["tar"]):
         run(["diff", "-r", kept, restored])
         assert "system.posix_acl_access" in os.listxattr(f"{restored}/sub/file0"), restored
+    assert has_holes(f"{out['borg']}{kept}/image") and has_holes(f"{out['tar']}/image")
 
     for newer in (db, other):
         assert len(run(["diff", "-rq", kept, newer], check=False).stdout.splitlines()) == 2
     run(["cp", f"{kept}/sub/file0", f"{db}/sub/file0"])
 
 
-def rsync_sees_changes_within_a_second(cluster):
+def rsync_keeps_holes_and_sees_changes_within_a_second(cluster):
     (mount,) = start(cluster)
     file = make_directory(f"{mount}/db") + "/file"
     backup = make_directory(f"{mount}/copies")
+    write_image(f"{mount}/db/image")
     for version in (1, 2):
         write(file, bytes([version]))
         os.utime(file, ns=(0, 10**18 + version))
         run(["bash", "-ec", recipe("Take the snapshot", mount) + recipe("rsync", mount, backup)],
             env={"PATH": f"{os.path.abspath(BIN)}:{os.environ['PATH']}"})
         assert read(f"{backup}/db/file") == bytes([version])
+    assert has_holes(f"{backup}/db/image") and read(f"{backup}/db/image") == read(f"{mount}/db/image")
 
     # If the masters are away for a moment, the previous snapshot stays. It must not count as a new backup.
     job = 'cairn() { [ $2 = delete ] || command cairn "$@"; }\n' + recipe("Take the snapshot", mount) + "true"
@@ -127,5 +144,5 @@ def samba_shows_previous_versions(cluster):
 
 
 if __name__ == "__main__":
-    main([backups_read_only_changed_files, rsync_sees_changes_within_a_second, listings_show_the_same_numbers],
+    main([backups_read_only_changed_files, rsync_keeps_holes_and_sees_changes_within_a_second, listings_show_the_same_numbers],
          only_by_name=[samba_shows_previous_versions])
