@@ -6,8 +6,10 @@
 #include <cctype>
 #include <optional>
 #include <string_view>
+#include <utility>
 
 #include "common/base/quantity.h"
+#include "common/namespace/actor.h"
 
 namespace cairn {
 
@@ -66,7 +68,31 @@ unsigned closeness(const std::string& named, const ClientName& client) {
   return !named.empty() && named == client.certificate ? kByName : 0;
 }
 
+// Names the first few of the chosen exports. The text must fit into the reply to a command, beside a full page.
+std::string chosen_export_names(const std::map<InodeId, ExportRule>& rules, const auto& is_chosen) {
+  constexpr size_t kNamedMax = 3, kNameBytesMax = 150;
+  std::string names;
+  size_t count = 0;
+  for (const auto& [top, rule] : rules) {
+    if (!is_chosen(rule) || ++count > kNamedMax) continue;
+    names += (count > 1 ? " and " : "") + export_name(rule).substr(0, kNameBytesMax);
+  }
+  return count > kNamedMax ? names + " and " + std::to_string(count - kNamedMax) + " more" : names;
+}
+
 }  // namespace
+
+User mapped_user(const ActsAs& as, User user) {
+  const std::optional<Actor> actor = Actor::of(as);
+  if (!actor) return user;
+  std::erase_if(user.groups, [&](uint32_t group) { return !actor->is_in(group); });
+  if (as.squash == ExportRule::Squash::kAll) user.groups = as.groups;
+  return {.uid = actor->uid_for(user.uid), .gid = actor->gid_for(user.gid), .groups = std::move(user.groups)};
+}
+
+std::string export_name(const ExportRule& rule) {
+  return "the export of " + rule.path + " to " + (rule.client == "*" ? "'*'" : rule.client);
+}
 
 std::map<InodeId, ExportRule> closest_rules(const ExportRules& rules, const ClientName& client) {
   std::map<InodeId, ExportRule> closest;
@@ -104,6 +130,33 @@ std::optional<ActsAs> ClientAccess::acts_as() const {
   ActsAs first = cairn::acts_as(rules_.begin()->second);
   const bool always = std::ranges::all_of(rules_, [&](const auto& one) { return cairn::acts_as(one.second) == first; });
   return always ? std::optional(std::move(first)) : std::nullopt;
+}
+
+User ClientAccess::mapped(User user) const {
+  if (const std::optional<ActsAs> as = acts_as()) return mapped_user(*as, std::move(user));
+  const auto maps_all = [](const auto& one) { return one.second.squash == ExportRule::Squash::kAll; };
+  if (user.uid == 0 || std::ranges::any_of(rules_, maps_all)) return {.uid = kUnknownUser, .gid = kUnknownUser};
+  std::erase(user.groups, 0u);
+  return {.uid = user.uid, .gid = user.gid == 0 ? kUnknownUser : user.gid, .groups = std::move(user.groups)};
+}
+
+std::string ClientAccess::restriction(const User& user) const {
+  const User acting = mapped(user);
+  if (acting.uid == user.uid && acting.admin == user.admin) return "";
+  const std::string names = chosen_export_names(rules_, [&user](const ExportRule& rule) {
+    return rule.squash == ExportRule::Squash::kAll ||
+           (rule.squash == ExportRule::Squash::kRoot && (user.admin || user.uid == 0));
+  });
+  if (user.admin) return "this client has no administrator, because users are mapped by " + names;
+  return "you are mapped to another user by " + names;
+}
+
+std::string ClientAccess::confinement() const {
+  if (nothing()) return "nothing is exported to this client";
+  const ExportRule open = open_to_all();
+  const bool has_open_root = same_rights(rule_of(kRootInode), &open);
+  const auto confines = [&](const ExportRule& rule) { return !has_open_root || !same_rights(&rule, &open); };
+  return "this client is restricted by " + chosen_export_names(rules_, confines);
 }
 
 const ExportRule* ClientAccess::rule_of(InodeId directory) const {

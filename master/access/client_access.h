@@ -7,6 +7,7 @@
 
 #include "common/base/export_rule.h"
 #include "common/base/result.h"
+#include "common/proto/messages.h"
 
 namespace cairn {
 
@@ -34,10 +35,24 @@ class ClientAccess {
   bool equals(const ClientAccess& other) const;
   // As which users the client acts; nothing if that depends on the export.
   std::optional<ActsAs> acts_as() const;
+  // The user of a command, as the exports map it. A command may affect several exports, so one export that maps users
+  // takes the administrator's rights in all of them. A user whom they map in different ways becomes kUnknownUser.
+  User mapped(User user) const;
+
+  // These are clauses for the message of a refusal.
+  // Names the exports that take rights from this user of a command. Empty if none does.
+  std::string restriction(const User& user) const;
+  // Names the exports that keep the client from having all rights.
+  std::string confinement() const;
 
  private:
   std::map<InodeId, ExportRule> rules_;
 };
+
+// The user of a command within one export.
+User mapped_user(const ActsAs& as, User user);
+// "the export of /shared to laptop"
+std::string export_name(const ExportRule& rule);
 
 // Whether two rules give the same rights below their directories. Null: no rights.
 bool same_rights(const ExportRule* a, const ExportRule* b);

@@ -91,26 +91,12 @@ bool ClientRights::inherits_rights(const ClientRef& client, const Attributes& en
   return entry.type == FileType::kDirectory ? !client->access.rule_of(entry.inode) : entry.nlink < 2;
 }
 
-std::set<InodeId> ClientRights::exported(const Client& client) {
-  std::set<InodeId> tops;
-  for (const auto& [top, rule] : client.access.rules())
-    tops.insert(top);
-  return tops;
+const ClientAccess& ClientRights::access_of(const Client& client) {
+  return client.access;
 }
 
 void ClientRights::limit(const Client& client, User& user) {
-  const std::optional<ActsAs> as = acts_as(client);
-  if (!as) {  // the exports map users in different ways
-    const auto maps_all = [](const auto& one) { return one.second.squash == ExportRule::Squash::kAll; };
-    if (user.uid == 0 || std::ranges::any_of(client.access.rules(), maps_all))
-      user = {.uid = kUnknownUser, .gid = kUnknownUser};
-    std::erase(user.groups, 0u);
-    user = {.uid = user.uid, .gid = user.gid == 0 ? kUnknownUser : user.gid, .groups = std::move(user.groups)};
-  } else if (const std::optional<Actor> actor = Actor::of(*as)) {
-    std::erase_if(user.groups, [&](uint32_t group) { return !actor->is_in(group); });
-    if (as->squash == ExportRule::Squash::kAll) user.groups = as->groups;
-    user = {.uid = actor->uid_for(user.uid), .gid = actor->gid_for(user.gid), .groups = std::move(user.groups)};
-  }
+  user = client.access.mapped(std::move(user));
 }
 
 Task<Result<void>> ClientRights::allow(ClientRef client, SessionId session, std::vector<Want> wants) {

@@ -52,9 +52,8 @@ class ClientRights {
   // exclusive lease with the directory: the mount takes that lease as permission for local changes. `client` may be
   // null.
   static bool inherits_rights(const ClientRef& client, const Attributes& entry);
-  // The top directories of its exports.
-  static std::set<InodeId> exported(const Client& client);
-  // Maps the user of a command as the client's exports require.
+  static const ClientAccess& access_of(const Client& client);
+  // See ClientAccess::mapped().
   static void limit(const Client& client, User& user);
 
   // See judge().

@@ -70,9 +70,9 @@ class PageFiller {
   size_t bytes_ = kReplyHeadBytes;
 };
 
-Error refusal_for(const ReadChangesRequest& request) {
+Error refusal_for(uint32_t uid, const ReadChangesRequest& request) {
   return {ErrorCode::kAccess,
-          "user " + std::to_string(request.user.uid) + " needs the permission to read and search the directory" +
+          "user " + std::to_string(uid) + " needs the permission to read and search the directory" +
               (request.groups_unknown ? ", without supplementary groups, which this mount cannot see" : "")};
 }
 
@@ -88,8 +88,8 @@ Result<ListedPage> read_change_page(const Machine& machine, const ReadChangesReq
   if (start->end && start->gap.empty() && reply.next.record == reply.end) return *start->end;
   PageFiller page(reply);
   if (!start->gap.empty()) page.add_gap(start->gap, start->list.complete_since);
-  ChangeView view(machine, start->above, ReaderRights(request), exports);
-  if (view.is_refused()) return refusal_for(request);
+  ChangeView view(machine, start->above, request, exports);
+  if (const std::optional<uint32_t> uid = view.refused_user()) return refusal_for(*uid, request);
   for (size_t scanned = 0; reply.next.record < reply.end && scanned < kScannedBytesMax;) {
     const Result<ChangeRecord> record = read_change_record(machine, start->top, reply.next.record, scanned);
     const bool is_missing = record.failed_with(ErrorCode::kNotFound);

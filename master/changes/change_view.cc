@@ -25,9 +25,9 @@ std::optional<ListedChange> show_own(const ChangeRecord::Item& item, ListedChang
 
 }  // namespace
 
-ChangeView::ChangeView(const Machine& machine, const std::vector<InodeId>& above, ReaderRights rights,
+ChangeView::ChangeView(const Machine& machine, const std::vector<InodeId>& above, const ReadChangesRequest& request,
                        const ExportedTops& exports)
-    : machine_(machine), above_(above), rights_(rights), exports_(exports) {
+    : machine_(machine), above_(above), rights_(request, exports), exports_(exports) {
   for (size_t i = 0; i < above.size(); ++i)
     heights_.emplace(above[i], i);
 }
@@ -39,15 +39,18 @@ std::optional<size_t> ChangeView::height_of(InodeId directory) const {
 
 // ---------------------------------------------------------------- permissions
 
-bool ChangeView::is_refused() {
-  return !rights_.is_admin() && now(above_.front()).exists && !now(above_.front()).may_list;
+std::optional<uint32_t> ChangeView::refused_user() {
+  if (rights_.is_admin()) return std::nullopt;
+  const Now& present = now(above_.front());
+  return present.exists && !present.may_list ? std::optional(present.reader) : std::nullopt;
 }
 
 bool ChangeView::opens(const ChangeRecord::Item& item) {
-  if (item.kind != ChangeKind::kAttributes || item.from.directory == 0 || rights_.is_admin()) return false;
+  if (item.kind != ChangeKind::kAttributes || item.from.directory == 0) return false;
+  const ReaderRights& rights = seen_[item.from.directory].rights;
   const ChangeRecord::Directory& before = record_->directories[item.from.directory - 1];
-  if (height_of(item.inode) > 0U) return !rights_.may_pass(before) && now(item.inode).may_pass;
-  return !rights_.may_list(before) && now(item.inode).may_list;
+  if (height_of(item.inode) > 0U) return !rights.may_pass(before) && now(item.inode).may_pass;
+  return !rights.may_list(before) && now(item.inode).may_list;
 }
 
 const ChangeView::Now& ChangeView::now(InodeId directory) {
@@ -56,7 +59,8 @@ const ChangeView::Now& ChangeView::now(InodeId directory) {
     const std::optional<InodeRecord> inode = records.inode(directory);
     if (!inode || inode->attributes.nlink == 0) return Now();
     const ChangeRecord::Directory listed = listed_directory(records, *inode);
-    return Now{true, rights_.may_list(listed), rights_.may_pass(listed), inode->parent};
+    const ReaderRights rights = rights_.in(records, directory);
+    return Now{true, rights.may_list(listed), rights.may_pass(listed), inode->parent, rights.uid()};
   });
   if (!read) failure_ = read.error();
   return now_[directory] = read.value_or(Now());
@@ -83,26 +87,27 @@ bool ChangeView::may_reach_now(InodeId directory) {
 // such as a bind mount.
 ChangeView::Seen ChangeView::judge(const ChangeRecord::Directory& directory, const Seen& parent) {
   Seen seen = parent;
+  const ReaderRights& rights = seen.rights = parent.rights.entering(directory.inode);
   seen.exported = parent.exported || !exports_ || exports_->contains(directory.inode);
   seen.inside = parent.inside || directory.inode == above_.front();
   if (parent.inside) seen.path += directory.name + '/';
   if (seen.inside && !seen.exported) seen.allowed = false;
-  if (rights_.is_admin() || !seen.allowed) return seen;
+  if (rights.is_admin() || !seen.allowed) return seen;
   if (!seen.inside) {
-    seen.allowed = rights_.may_pass(directory) || (height_of(directory.inode) && !now(directory.inode).may_pass);
+    seen.allowed = rights.may_pass(directory) || (height_of(directory.inode) && !now(directory.inode).may_pass);
     return seen;
   }
   const Now present = now(directory.inode);
   seen.allowed =
-      rights_.may_list(directory) && (!present.exists || (present.may_list && may_reach_now(directory.inode)));
+      rights.may_list(directory) && (!present.exists || (present.may_list && may_reach_now(directory.inode)));
   seen.is_removed = parent.is_removed || !present.exists;
-  seen.own_only = parent.own_only || (!present.exists && !rights_.owns(directory));
+  seen.own_only = parent.own_only || (!present.exists && !rights.owns(directory));
   return seen;
 }
 
 void ChangeView::enter(const ChangeRecord& record) {
   record_ = &record;
-  seen_.assign(1, Seen());
+  seen_.assign(1, Seen{rights_});
   for (const ChangeRecord::Directory& directory : record.directories)
     seen_.push_back(judge(directory, seen_[directory.parent]));
 }
@@ -112,7 +117,7 @@ void ChangeView::enter(const ChangeRecord& record) {
 // Without a name, it is the path of the directory.
 std::optional<std::string> ChangeView::path_of(const ChangeRecord::Place& place, const ChangeRecord::Item& item) const {
   const Seen& seen = seen_[place.directory];
-  const bool is_own = rights_.is_author(record_->authors[item.author].uid);
+  const bool is_own = seen.rights.is_author(record_->authors[item.author].uid);
   if (!seen.inside || !seen.allowed || (seen.own_only && !is_own)) return std::nullopt;
   if (!place.name.empty()) return seen.path + place.name;
   return seen.path.empty() ? "." : seen.path.substr(0, seen.path.size() - 1);

@@ -7,7 +7,6 @@
 #pragma once
 
 #include <optional>
-#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -18,17 +17,14 @@
 
 namespace cairn {
 
-// The top directories of a client's exports. No value: the client has no restrictions.
-using ExportedTops = std::optional<std::set<InodeId>>;
-
 class ChangeView {
  public:
   // `above`: as in ReadStart. All arguments must outlive the view.
-  ChangeView(const Machine& machine, const std::vector<InodeId>& above, ReaderRights rights,
+  ChangeView(const Machine& machine, const std::vector<InodeId>& above, const ReadChangesRequest& request,
              const ExportedTops& exports);
 
-  // True if the watched directory exists, and the reader may not list it now.
-  bool is_refused();
+  // The user that the reader acts as, if the watched directory exists and that user may not list it now.
+  std::optional<uint32_t> refused_user();
   // Call this before show(). The record must live until the next call.
   void enter(const ChangeRecord& record);
   // Without its time, position and author. No value: the reader does not see it.
@@ -39,16 +35,18 @@ class ChangeView {
  private:
   // Of an entry in the record's table of directories.
   struct Seen {
+    ReaderRights rights;  // by the export that contained it then
     bool exported = false;
     bool inside = false;      // it is the watched directory, or below it
     bool allowed = true;      // outside: the user could pass it; inside: the user sees its entries
     bool own_only = false;    // only the user's own changes, because it or one above was removed
     bool is_removed = false;  // it, or one above it; only for ordinary users
-    std::string path;         // inside: with a final '/', or empty for the watched directory
+    std::string path = {};    // inside: with a final '/', or empty for the watched directory
   };
   struct Now {
     bool exists = false, may_list = false, may_pass = false;
     InodeId parent;
+    uint32_t reader = 0;  // the user that the reader acts as there
   };
 
   Seen judge(const ChangeRecord::Directory& directory, const Seen& parent);
@@ -67,7 +65,7 @@ class ChangeView {
 
   const Machine& machine_;
   const std::vector<InodeId>& above_;
-  const ReaderRights rights_;
+  const ReaderRights rights_;  // outside of all exports
   const ExportedTops& exports_;
   std::unordered_map<InodeId, size_t> heights_;
   std::unordered_map<InodeId, Now> now_;

@@ -16,7 +16,7 @@ Result<ChangeListsReply> find_directory_path(const RecordReader& records, const 
   bool is_allowed = path && path->size() <= kListedPathBytesMax;
   records.each_above(request.directory, [&](InodeId above) {
     const std::optional<InodeRecord> inode = above != request.directory ? records.inode(above) : std::nullopt;
-    if (inode && !rights.may_list(listed_directory(records, *inode))) is_allowed = false;
+    if (inode && !rights.in(records, above).may_list(listed_directory(records, *inode))) is_allowed = false;
     return is_allowed && above != request.path_below;
   });
   if (!is_allowed) return ErrorCode::kNotFound;

@@ -25,6 +25,25 @@ bool anybody_may(const Attributes& directory, const PosixAcl* acl, uint32_t want
 
 }  // namespace
 
+ReaderRights ReaderRights::entering(InodeId subdirectory) const {
+  if (!*exports_ || !(*exports_)->contains(subdirectory)) return *this;
+  const MappedReader& mapped = (*exports_)->at(subdirectory);
+  ReaderRights rights = *this;
+  rights.user_ = &mapped.user;
+  rights.for_all_users_ = mapped.for_all_users;
+  return rights;
+}
+
+ReaderRights ReaderRights::in(const RecordReader& records, InodeId directory) const {
+  if (!*exports_) return *this;
+  InodeId top;
+  records.each_above(directory, [&](InodeId above) {
+    top = above;
+    return !(*exports_)->contains(above);
+  });
+  return entering(top);
+}
+
 // Both the mount's kernel and the masters must allow it. A user is worst off in exactly one group that is excluded.
 bool ReaderRights::may(const ChangeRecord::Directory& directory, uint32_t wanted) const {
   const Attributes attributes{
@@ -32,12 +51,12 @@ bool ReaderRights::may(const ChangeRecord::Directory& directory, uint32_t wanted
   const Result<PosixAcl> decoded = directory.acl.empty() ? PosixAcl() : PosixAcl::decode(directory.acl);
   if (!decoded) return is_admin();
   const PosixAcl* acl = directory.acl.empty() ? nullptr : &*decoded;
-  if (request_.for_all_users) return anybody_may(attributes, acl, wanted);
-  const User& local = request_.local_user;
-  if (!user_may(request_.user, request_.user.groups, attributes, acl, wanted) ||
+  if (for_all_users_) return anybody_may(attributes, acl, wanted);
+  const User& local = request_->local_user;
+  if (!user_may(*user_, user_->groups, attributes, acl, wanted) ||
       !user_may(local, local.groups, attributes, acl, wanted))
     return false;
-  if (!request_.groups_unknown) return true;
+  if (!request_->groups_unknown) return true;
   const auto may_in = [&](uint32_t group) { return user_may(local, {group}, attributes, acl, wanted); };
   return may_in(directory.gid) && std::ranges::all_of(decoded->entries(), [&](const PosixAcl::Entry& entry) {
            return entry.tag != PosixAcl::Tag::kGroup || may_in(entry.id);
@@ -53,11 +72,11 @@ bool ReaderRights::may_list(const ChangeRecord::Directory& directory) const {
 }
 
 bool ReaderRights::owns(const ChangeRecord::Directory& directory) const {
-  return request_.for_all_users ? directory.uid != 0 : directory.uid == request_.user.uid;
+  return for_all_users_ ? directory.uid != 0 : directory.uid == user_->uid;
 }
 
 bool ReaderRights::is_author(uint32_t uid) const {
-  return uid != kUnknownUser && (request_.for_all_users || uid == request_.local_user.uid);
+  return uid != kUnknownUser && (for_all_users_ || uid == request_->local_user.uid);
 }
 
 }  // namespace cairn

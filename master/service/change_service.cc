@@ -9,15 +9,21 @@
 namespace cairn {
 namespace {
 
-Result<void> map_reader(const ClientRights::ClientRef& client, ReadChangesRequest& request) {
+// A reader only learns what it could also list. So unlike other commands, it is mapped by each export separately.
+ExportedTops map_reader(const ClientRights::ClientRef& client, ReadChangesRequest& request) {
   request.local_user = request.user;
-  const std::optional<ActsAs> as = client ? ClientRights::acts_as(*client) : std::nullopt;
-  request.for_all_users = request.for_all_users && request.user.admin && as && as->squash == ExportRule::Squash::kRoot;
-  if (client) ClientRights::limit(*client, request.user);
-  if (request.user.uid == kUnknownUser && !request.user.admin)
-    return Error(ErrorCode::kPermission,
-                 "this client's exports map you to different users: use a client whose exports all map you alike");
-  return {};
+  const bool replays = std::exchange(request.for_all_users, false) && request.user.admin;
+  if (!client) return std::nullopt;
+  const ClientAccess& access = ClientRights::access_of(*client);
+  ExportedTops exports(std::in_place);
+  for (const auto& [top, rule] : access.rules()) {
+    (*exports)[top] = {.user = mapped_user(acts_as(rule), request.user),
+                       .for_all_users = replays && rule.squash == ExportRule::Squash::kRoot};
+  }
+  const std::optional<ActsAs> as = access.acts_as();
+  request.for_all_users = replays && as && as->squash == ExportRule::Squash::kRoot;
+  request.user = access.mapped(std::move(request.user));
+  return exports;
 }
 
 }  // namespace
@@ -37,10 +43,11 @@ Task<Result<ChangeListsReply>> ChangeService::describe(ChangeListsRequest reques
 
 Task<Result<ChangeListsReply>> ChangeService::find_path(ChangeListsRequest request, ClientRights::ClientRef client) {
   ReadChangesRequest reader{.user = request.user, .for_all_users = true};
-  if (const Result<void> mapped = map_reader(client, reader); !mapped) co_return mapped.error();
-  Result<ChangeListsReply> reply = co_await core_.read([request, reader](Machine& machine, ReadMode mode) {
-    return machine.read(
-        mode, [&](const RecordReader& records) { return find_directory_path(records, request, ReaderRights(reader)); });
+  const ExportedTops exports = map_reader(client, reader);
+  Result<ChangeListsReply> reply = co_await core_.read([request, reader, exports](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [&](const RecordReader& records) {
+      return find_directory_path(records, request, ReaderRights(reader, exports));
+    });
   });
   co_return reply;
 }
@@ -48,8 +55,7 @@ Task<Result<ChangeListsReply>> ChangeService::find_path(ChangeListsRequest reque
 // The exports may change while the reader waits. It then repeats its request.
 Task<Result<ReadChangesReply>> ChangeService::read(ReadChangesRequest request, RpcRequest rpc) {
   const ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
-  if (const Result<void> mapped = map_reader(client, request); !mapped) co_return mapped.error();
-  ExportedTops exports = client ? ExportedTops(ClientRights::exported(*client)) : std::nullopt;
+  ExportedTops exports = map_reader(client, request);
   Result<ReadChangesReply> reply = co_await readers_.read(std::move(request), std::move(exports), rpc.deadline);
   if (client != rights_.restricted(*rpc.connection)) co_return Error(ErrorCode::kAgain, "the exports have changed");
   co_return reply;

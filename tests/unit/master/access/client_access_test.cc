@@ -47,6 +47,28 @@ TEST(ClientAccess, RulesThatRepeatTheRootsChangeNothing) {
   EXPECT_FALSE(reads.equals(before));
 }
 
+TEST(ClientAccess, ARestrictionNamesOnlyTheExportsThatMapTheUser) {
+  const auto mapping = [](uint64_t directory, ExportRule::Squash squash) {
+    ExportRule one = rule(directory, "*");
+    one.path = "/" + std::to_string(directory);
+    one.squash = squash;
+    return one;
+  };
+  const User root{.admin = true}, alice{.uid = 1000, .gid = 1000};
+  ExportRules rules{open_to_all(), mapping(5, ExportRule::Squash::kNobody)};
+  EXPECT_EQ(ClientAccess(rules, {}).restriction(root), "");
+  rules.push_back(mapping(6, ExportRule::Squash::kRoot));
+  EXPECT_FALSE(ClientAccess(rules, {}).mapped(root).admin);
+  EXPECT_TRUE(ClientAccess(rules, {}).restriction(root).ends_with("by the export of /6 to '*'"));
+  EXPECT_TRUE(ClientAccess(rules, {}).confinement().ends_with("by the export of /6 to '*'"));
+  EXPECT_EQ(ClientAccess(rules, {}).restriction(alice), "");
+  rules.push_back(mapping(7, ExportRule::Squash::kAll));
+  EXPECT_TRUE(ClientAccess(rules, {}).restriction(alice).ends_with("by the export of /7 to '*'"));
+  for (uint64_t directory = 10; directory < 100; ++directory)
+    rules.push_back(mapping(directory, ExportRule::Squash::kRoot));
+  EXPECT_TRUE(ClientAccess(rules, {}).restriction(root).ends_with("/10 to '*' and 89 more"));
+}
+
 TEST(ClientAccess, NetworksAreChecked) {
   for (const char* good : {"*", "laptop-3", "10.0.0.0/8", "10.1.2.3", "fd00::/8", "::1", "0.0.0.0/0"})
     EXPECT_TRUE(check_client(good)) << good;

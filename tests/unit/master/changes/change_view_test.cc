@@ -9,6 +9,7 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
+using Tops = ExportedTops::value_type;
 
 class ChangeViews : public ChangesTest {
  protected:
@@ -84,9 +85,11 @@ TEST_F(ChangeViews, ShowASquashedMountWhatAnyUserExceptRootMaySee) {
 }
 
 TEST_F(ChangeViews, TellAPathOnlyToAReaderWhoMayListItsNames) {
-  const auto path_for = [this](const ReadChangesRequest& user, InodeId directory, InodeId top) {
+  const ExportedTops unrestricted;
+  const auto path_for = [&](const ReadChangesRequest& user, InodeId directory, InodeId top) {
     const Result<ChangeListsReply> found = machine().read(ReadMode::kMayBlock, [&](const RecordReader& records) {
-      return find_directory_path(records, {.directory = directory, .path_below = top}, ReaderRights(user));
+      return find_directory_path(records, {.directory = directory, .path_below = top},
+                                 ReaderRights(user, unrestricted));
     });
     return found ? found->path : "none";
   };
@@ -157,7 +160,29 @@ TEST_F(ChangeViews, HideWhatHappenedOutsideOfTheExports) {
   ASSERT_TRUE(rename(d, "inner", exported, "inner"));
   file(inner, "visible");
   snapshot(d, "hidden");
-  EXPECT_THAT(lines(client, std::set{exported}), ElementsAre("created . +", "created visible"));
+  EXPECT_THAT(lines(client, Tops{{exported, {kAdmin}}}), ElementsAre("created . +", "created visible"));
+}
+
+TEST_F(ChangeViews, MapTheReaderByEachExport) {
+  const InodeId squashed = directory(d, "squashed");
+  const InodeId closed = create(squashed, "closed", FileType::kDirectory, 0700)->attributes.inode;
+  const InodeId leaving = directory(squashed, "leaving");
+  const auto reader_for = [this](InodeId watched) {
+    ReadChangesRequest request = reader_of(watched);
+    request.user = {.uid = kUnknownUser, .gid = kUnknownUser};
+    return request;
+  };
+  ReadChangesRequest root = reader_for(d), mount = root, refused = reader_for(closed);
+  file(secret, "a");
+  file(squashed, "b");
+  file(closed, "c");
+  file(leaving, "d");
+  ASSERT_TRUE(rename(squashed, "leaving", closed, "left"));
+  ExportedTops exports = Tops{{d, {kAdmin}}, {squashed, {kStranger}}};
+  EXPECT_THAT(lines(root, exports), ElementsAre("created private/a", "created squashed/b", "removed squashed/leaving"));
+  EXPECT_THAT(lines(refused, exports), ElementsAre(::testing::HasSubstr("user 11 needs the permission")));
+  exports->at(squashed).for_all_users = true;
+  EXPECT_EQ(lines(mount, exports).size(), 5U);
 }
 
 // Each name is used once, so a name identifies the change that has made it.
