@@ -79,6 +79,10 @@ bool looks_emptied(const ExportRules& rules, const ExportRule& removed) {
   });
 }
 
+bool names_several_clients(const ExportRule& rule) {
+  return rule.client == "*" || rule.client.contains('/');
+}
+
 Task<int> change_export(RealWorld& world, std::vector<Address> masters, ExportRule rule, bool removes) {
   const std::string what = std::string("export ") + (removes ? "remove " : "add ") + rule.path;
   Result<Cluster> cluster = co_await identify_cluster(world, std::move(masters));
@@ -88,6 +92,12 @@ Task<int> change_export(RealWorld& world, std::vector<Address> masters, ExportRu
   if (!reply) co_return complain(what, reply.error());
   print_rules(cluster->id, reply->rules, false);
   if (reply->sessions > 0) print_line("\n{} mounts have fewer rights now, and keep running", reply->sessions);
+  if (!removes && rule.squash != ExportRule::Squash::kNobody) {
+    print_line(
+        "\nClients that get this export have no administrator, in any of their directories: root there cannot set "
+        "quotas or take snapshots{}",
+        names_several_clients(rule) ? ". To exempt one, also export " + rule.path + " to its name" : "");
+  }
   if (removes && looks_emptied(reply->rules, rule)) {
     print_line(
         "\nTo clients that keep an export below {}, its other entries now look deleted: stop any 'rsync --delete' that "

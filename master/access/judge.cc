@@ -140,9 +140,10 @@ static Result<void> judge_by(const ClientAccess& access, const ExportRule& rule,
   if (!writable) return writable;
   std::optional<Actor> actor = Actor::of(acts_as(rule));
   if (!actor) return {};
-  return actor->allows(
+  const Result<void> allowed = actor->allows(
       want,
       {.inode = found.inode, .acl = found.acl ? &*found.acl : nullptr, .goes = found.goes ? &*found.goes : nullptr});
+  return allowed ? allowed : allowed.error().in(export_name(rule));
 }
 
 Result<void> judge(const ClientAccess& access, const Want& want, const Found& found) {

@@ -18,6 +18,12 @@ constexpr uint32_t kInfoChunksMax = 4096;
 // Limits the sessions in one answer. Its other parts need space, too: a thousand chunkservers take 250 KB.
 constexpr size_t kSessionsBytesMax = kMaxMessageBytes / 2;
 constexpr size_t kSessionBytes = 144;  // without its strings
+
+Error needs_all_rights(const ClientRights::Client& client) {
+  return Error(ErrorCode::kAccess, "this concerns the whole cluster, but " +
+                                       ClientRights::access_of(client).confinement() +
+                                       ": use an administrator's certificate");
+}
 }  // namespace
 
 ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept& kept, Sessions& sessions, Trees& trees,
@@ -94,8 +100,7 @@ Task<Result<RemoveServerReply>> ControlService::remove_server(RemoveServerReques
 }
 
 Task<Result<LockedSnapshotsReply>> ControlService::locked_snapshots(LockedSnapshotsRequest request, RpcRequest rpc) {
-  if (rights_.restricted(*rpc.connection))
-    co_return Error(ErrorCode::kAccess, "exports restrict this client: use an administrator's certificate");
+  if (const ClientRights::ClientRef client = rights_.restricted(*rpc.connection)) co_return needs_all_rights(*client);
   Result<LockedSnapshotsReply> reply = co_await trees_.locks().list(request);
   co_return reply;
 }
@@ -217,8 +222,7 @@ void ControlService::add_sessions(StatusReply& reply, const StatusRequest& reque
 Task<Result<void>> ControlService::may_see(InodeId inode, const RpcRequest& rpc) {
   ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
   if (!client) co_return Result<void>();
-  if (!inode)
-    co_return Error(ErrorCode::kAccess, "this client may only query files in the directories that are exported to it");
+  if (!inode) co_return needs_all_rights(*client);
   std::vector<Want> wants{{.inode = inode}};
   Result<void> allowed = co_await rights_.allow(std::move(client), {}, std::move(wants));
   co_return allowed;

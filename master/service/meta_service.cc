@@ -5,6 +5,7 @@
 
 #include "common/base/units.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "master/access/refusal_cause.h"
 #include "master/claims/claim_list.h"
 #include "master/core/command_limits.h"
 #include "master/namespace/trees/subtrees.h"
@@ -65,6 +66,7 @@ void MetaService::add(MethodTable& methods, Function answer) {
                     .connection = rpc.connection,
                     .deadline = rpc.deadline};
       if (access.client) access.wants = wants_of(*request);
+      if (access.client) access.refusal_cause = refusal_cause(ClientRights::access_of(*access.client), *request);
       return if_allowed(std::move(access), run_handler<Request>(answer, std::move(request), std::move(rpc)));
     } else {
       return run_handler<Request>(answer, std::move(request), std::move(rpc));
@@ -206,6 +208,7 @@ Task<Result<RpcMessage>> MetaService::if_allowed(Access access, Task<Result<RpcM
   Result<RpcMessage> reply;
   if (able) {
     reply = co_await std::move(answer);
+    if (!reply) reply = with_refusal_cause(reply.error(), access.refusal_cause);
   } else {
     reply = able.error();
   }
@@ -431,15 +434,16 @@ Task<Result<TermsReply>> MetaService::terms(TermsRequest request, RpcRequest) {
 }
 
 Task<Result<TreeInfoReply>> MetaService::tree_info(TreeInfoRequest request, RpcRequest rpc) {
-  if (const ClientRights::ClientRef client = rights_.restricted(*rpc.connection))
-    ClientRights::limit(*client, request.user);
+  const ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
+  std::string restriction = client ? ClientRights::access_of(*client).restriction(request.user) : "";
+  if (client) ClientRights::limit(*client, request.user);
   SessionRecord asker = core_.machine().session(request.session).value_or(SessionRecord());
   if (request.claims) return read_claim_list(core_, std::move(request), std::move(asker));
-  return read_records(core_, [request, asker = std::move(asker), now_ms = core_.log_time_ms(),
+  return read_records(core_, [request, restriction, asker = std::move(asker), now_ms = core_.log_time_ms(),
                               lock_max_ms = trees_.locks().max_ms()](const RecordReader& records) {
     Result<TreeInfoReply> info =
         request.subtrees ? read_subtrees(records, request) : read_tree_info(records, request, asker, now_ms);
-    if (info) info->lock_max_ms = lock_max_ms;
+    if (info) std::tie(info->lock_max_ms, info->restriction) = std::tie(lock_max_ms, restriction);
     return info;
   });
 }
@@ -449,8 +453,7 @@ Task<Result<ListTrashReply>> MetaService::list_trash(ListTrashRequest request, R
   if (client) ClientRights::limit(*client, request.user);
   const bool unknown = client && !ClientRights::acts_as(*client) && request.user.uid == kUnknownUser;
   return read_records(core_, [=, now_ms = core_.log_time_ms()](const RecordReader& records) -> Result<ListTrashReply> {
-    if (unknown)
-      return Error(ErrorCode::kPermission, "this client's exports map you to different users: use another client");
+    if (unknown) return Error(ErrorCode::kPermission, "this client's exports map you to different users");
     return read_trash(records, request, now_ms);
   });
 }

@@ -44,6 +44,7 @@ class MetaService {
     std::shared_ptr<RpcConnection> connection;
     TimePoint deadline;
     std::vector<Want> wants;
+    std::string refusal_cause;
   };
 
   // Adds a handler for requests within a session. Before it is called, this is verified: the session exists and belongs

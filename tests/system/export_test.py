@@ -8,6 +8,7 @@ import json
 import mmap
 import os
 import re
+import shlex
 import signal
 import stat
 import subprocess
@@ -16,7 +17,8 @@ import time
 
 from local_cluster import CAIRN, PATIENCE, device_for_everybody, main, run, wait_for, wait_for_data
 from support.guests import Guests, close, exports
-from support.hosts import hide_other_mounts
+from support.hosts import SOURCE, hide_other_mounts
+from support.tree_tools import cairn, refused
 
 ALICE, BOB = 1000, 1001
 
@@ -516,6 +518,45 @@ def an_inner_export_keeps_its_rule(cluster):
     assert "hers" in run([CAIRN, "trash", "list", top], user=ALICE, group=ALICE, extra_groups=[]).stdout
 
 
+def the_manuals_example_keeps_an_administrator_and_refusals_name_their_export(cluster):
+    cluster.up()
+    mnt = cluster.mount()
+    example = read(f"{SOURCE}/docs/security.md").decode().split("## Limit clients to directories")[1].split("```")[1]
+    commands = [shlex.split(line, comments=True)[2:] for line in example.splitlines()[1:]]
+    for path in ["/data", "/common/closed", *(words[1] for words in commands if words[0] == "add")]:
+        os.makedirs(mnt + path, exist_ok=True)
+    for path in ("data", "common/closed"):
+        os.chmod(f"{mnt}/{path}", 0o700)
+    cluster.umount(mnt)
+    for words in commands:
+        exports(cluster, *words)
+    desk = Guests(cluster).mount("desk")
+    data = f"{desk}/data"
+    of_the_cluster = [["quota", "list", desk], ["quota", "set", data, "--user", "7", "--files", "9"]]
+    of_a_tree = [["changes", "on", desk], ["snapshot", "create", data], ["quota", "set", data, "--bytes", "1G"], ["trash", "limit", data, "1d"],
+                 ["trash", "list", data], ["claim", "list", data], ["rate", "list", data], ["changes", "list", data]]
+    for words in of_the_cluster + of_a_tree:
+        cairn(*words)
+    cairn("snapshot", "create", desk, "start")
+    for path in ("data/first", "common/second", "common/closed/third"):
+        os.mkdir(f"{desk}/{path}")
+    cairn("sync", desk)
+
+    culprit = "the export of /common to '*'"
+    exports(cluster, "add", "/common", "--client", "*", "--read-only")
+    as_desk = {"env": {**os.environ, "CAIRN_TLS_DIR": Guests(cluster).certificate("desk")}}
+    for words in [*of_the_cluster, *([*words, "--master", cluster.masters()] for words in (["lock", "list"], ["snapshot", "list", "--locked"]))]:
+        refused(culprit, *words, **as_desk)
+    assert "no administrator" in exports(cluster, "add", "/common", "--client", "*", "--root-squash").stdout
+    for words in [*of_the_cluster, *of_a_tree, ["watch", f"{desk}/common/closed"], ["goal", "set", f"{desk}/common", "1"]]:
+        refused(culprit, *words, **as_desk)
+    # Root still watches whatever it may list.
+    printed = cairn("watch", desk, "--since", "snapshot:start", "--once")
+    assert "data/first" in printed and "common/second" in printed and "third" not in printed, printed
+    exports(cluster, "add", "/common", "--client", "desk")
+    cairn("snapshot", "create", data)
+
+
 def rights_follow_a_directory_that_moves(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -598,5 +639,5 @@ if __name__ == "__main__":
           a_file_keeps_its_rights_with_its_last_name, what_was_written_before_is_kept, a_busy_writer_loses_nothing,
           root_of_a_guest_is_not_root, a_guest_is_as_fast_as_others,
           what_is_open_stays_so_with_the_next_master, a_user_in_a_namespace_of_his_own_is_himself, an_inner_export_keeps_its_rule,
-          rights_follow_a_directory_that_moves,
+          rights_follow_a_directory_that_moves, the_manuals_example_keeps_an_administrator_and_refusals_name_their_export,
           wrong_words_are_explained], tcp=True)

@@ -66,7 +66,7 @@ Result<std::vector<AppliedRate>> rates_below(const MountedDirectory& directory, 
   const Result<RateLimit> own = own_rate(directory);
   const Result<TreeInfoReply> below = own ? directory.subtrees() : own.error();
   if (below.failed_with(ErrorCode::kPermission))
-    return Error(ErrorCode::kPermission, "only root may list these limits: use 'cairn rate get' for one directory");
+    return directory.refusal("only root may list these limits: use 'cairn rate get' for one directory");
   if (!below) return below.error();
   const std::filesystem::path top = without_trailing_slashes(name);
   std::vector<AppliedRate> rates;

@@ -46,8 +46,8 @@ Result<CarriedSettings> CarriedSettings::read(const MountedDirectory& live, cons
     if (restored.failed_with(ErrorCode::kNotFound) || restored.failed_with(ErrorCode::kNotDirectory)) continue;
     if (!restored) return restored.error();
     if (!found->admin && (needs_administrator(subtree) || !have_same_owner(snapshot, *restored))) {
-      return Error(ErrorCode::kPermission, "only root may restore the quota or the settings of " + path +
-                                               ": ask root, or restore single entries");
+      return live.refusal("only root may restore the quota or the settings of " + path +
+                          ": ask root, or restore single entries");
     }
     settings.carried_[path] = subtree;
   }

@@ -153,6 +153,11 @@ Result<TreeInfoReply> MountedDirectory::settings() const {
   return ask(TreeInfoRequest{});
 }
 
+Error MountedDirectory::refusal(const std::string& text) const {
+  const std::string restriction = settings().value_or(TreeInfoReply()).restriction;
+  return Error(ErrorCode::kPermission, restriction.empty() ? text : text + "; " + restriction);
+}
+
 Result<TreeInfoReply> MountedDirectory::settings_and_snapshots() const {
   Result<TreeInfoReply> all = settings();
   while (all && all->more && !all->snapshots.empty()) {
@@ -200,6 +205,7 @@ Result<ListTrashReply> MountedDirectory::trash(size_t entries_max) const {
     if (!page) return page;
     std::ranges::move(page->entries, std::back_inserter(all.entries));
     std::ranges::move(page->parents, std::back_inserter(all.parents));
+    all.all_users = page->all_users;
     if (all.entries.size() > entries_max)
       return Error(ErrorCode::kInvalid,
                    "the trash has more than " + std::to_string(entries_max) + " entries: use 'cairn trash list'");

@@ -37,6 +37,8 @@ class MountedDirectory {
 
   // The settings, without the complete list of snapshots.
   Result<TreeInfoReply> settings() const;
+  // kPermission with this text. Adds the export or mount option that takes rights from the user, if any.
+  Error refusal(const std::string& text) const;
   // The settings and all snapshots.
   Result<TreeInfoReply> settings_and_snapshots() const;
   // All directories below this one that have settings, an account or snapshots.

@@ -8,6 +8,8 @@
 namespace cairn::ops {
 
 namespace {
+constexpr char kNoAdminCause[] = "this mount has the option noadmin";
+
 template <class Request>
 Task<Result<std::string>> ask_for_user(Client& client, InodeId directory, User user, std::string message) {
   Result<Request> request = decode<Request>(message);
@@ -18,14 +20,20 @@ Task<Result<std::string>> ask_for_user(Client& client, InodeId directory, User u
   bool is_exempt = false;
   if constexpr (std::is_same_v<Request, TreeInfoRequest>) is_exempt = request->claims && !request->subtrees;
   if constexpr (std::is_same_v<Request, ChangeListsRequest>) is_exempt = request->below || request->path_below;
-  user.admin = user.admin && (is_exempt || !client.options.no_admin);
+  const bool is_demoted = user.admin && client.options.no_admin && !is_exempt;
+  if (is_demoted) user.admin = false;
   if constexpr (requires { request->user; }) request->user = std::move(user);
   // The answer must include what programs on this mount have just done.
   if constexpr (std::is_same_v<Request, AccountsRequest>)
     (void)co_await sync_all(client, client.for_writers.deadline());
   (void)co_await client.journal.wait_told({}, client.for_writers.deadline());
   auto reply = co_await client.master.ask(std::move(*request));
+  if (is_demoted && reply.failed_with(ErrorCode::kPermission))
+    co_return Error(ErrorCode::kPermission, reply.error().context + "; " + kNoAdminCause);
   if (!reply) co_return reply.error();
+  if constexpr (std::is_same_v<Request, TreeInfoRequest>) {
+    if (is_demoted) reply->restriction = kNoAdminCause;
+  }
   co_return encode(*reply);
 }
 
@@ -55,7 +63,7 @@ Result<void> limit_without_admin(const MetaOp& op, User& user) {
   if (std::holds_alternative<ClaimOp>(op)) return {};
   user.admin = false;
   if (std::holds_alternative<RestoreTrashOp>(op) || std::holds_alternative<PurgeTrashOp>(op)) return {};
-  return Error(ErrorCode::kPermission, "this mount has the option noadmin: use another mount");
+  return Error(ErrorCode::kPermission, std::string(kNoAdminCause) + ": use another mount");
 }
 
 Task<Result<std::string>> change_for_user(Client& client, InodeId directory, User user, std::string message,
