@@ -22,7 +22,7 @@ struct ChangesArguments {
   bool json = false;
 };
 
-void print_change_lists(const ChangeListsReply& reply, bool json) {
+void print_change_lists(const ChangeListsReply& reply, bool below, bool json) {
   boost::json::array lists;
   TextTable table({"DIRECTORY", "STATE", "KEEP", "MAX", "USED", "BEGINS"});
   for (const ChangeListInfo& list : reply.lists) {
@@ -38,7 +38,8 @@ void print_change_lists(const ChangeListsReply& reply, bool json) {
   if (json) {
     print_json(std::move(lists));
   } else if (reply.lists.empty()) {
-    print_line("no list of changes");
+    print_line("no list of changes {}", below ? "begins in this tree; 'cairn changes get' looks above it"
+                                              : "covers this directory; 'cairn changes list' looks below it");
   } else {
     table.print();
   }
@@ -61,7 +62,7 @@ int run_changes(const std::string& name, ListCommand command, const ChangesArgum
   const Result<ChangeListsReply> lists =
       done ? change_lists_of(*directory, command == ListCommand::kList) : done.error();
   if (!lists) return complain_about("changes " + name, arguments.directory, lists.error());
-  print_change_lists(*lists, arguments.json);
+  print_change_lists(*lists, command == ListCommand::kList, arguments.json);
   if (!arguments.json && command != ListCommand::kOff && !lists->lists.empty()) print_older_mounts(*lists);
   return kExitOk;
 }

@@ -85,6 +85,8 @@ int print_claims(const ClaimArguments& arguments) {
     print_json(boost::json::object{{"claims", std::move(items)}});
   } else if (claims->empty()) {
     print_line("{}: no claims in this tree", arguments.path);
+    if (const std::optional<ClaimInfo> outer = directory->settings().value_or(TreeInfoReply()).claim)
+      print_line("but {}:{} has claimed {} above it", outer->host, outer->mountpoint, outer->path);
   } else {
     table.print();
   }

@@ -43,9 +43,10 @@ Text account_state(const AccountInfo& info) {
   return in_colour(fmt::format("over soft limit, {} left", rough_duration_text(left_ms)), Colour::kWarning);
 }
 
-void print_accounts(const std::vector<AccountInfo>& accounts, bool json) {
+// `scope`: where the command has looked, if not in the whole cluster.
+void print_accounts(const std::vector<AccountInfo>& accounts, bool json, const std::string& scope = "") {
   if (json) return print_json(accounts_json(accounts));
-  if (accounts.empty()) return print_line("no quotas");
+  if (accounts.empty()) return print_line("no quotas{}", scope);
   const auto bytes = [](uint64_t limit) { return limit == 0 ? "-" : human_bytes(limit); };
   const auto files = [](uint64_t limit) { return limit == 0 ? "-" : std::to_string(limit); };
   TextTable table({"KIND", "NAME", "BYTES", "SOFT", "HARD", "FILES", "SOFT", "HARD", "GRACE", "STATE"});
@@ -80,7 +81,14 @@ Result<void> quota_get(const MountedDirectory& directory, const QuotaArguments& 
   Result<std::vector<AccountInfo>> accounts =
       get_quotas(directory, one ? std::optional(arguments.account()) : std::nullopt);
   if (!accounts) return accounts.error();
-  print_accounts(*accounts, arguments.json);
+  print_accounts(
+      *accounts, arguments.json,
+      one ? fmt::format(" for the {} {}", account_kind_name(arguments.account().kind), owner_name(arguments.account()))
+          : " for this directory, for you or for your groups");
+  if (one || arguments.json) return {};
+  // The accounts of a user and of groups are then those of the mapped user, or missing.
+  const std::string restriction = directory.settings().value_or(TreeInfoReply()).restriction;
+  if (!restriction.empty()) print_line("{}", restriction);
   return {};
 }
 

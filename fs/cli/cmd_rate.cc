@@ -22,7 +22,8 @@ struct RateArguments {
   bool json = false;
 };
 
-void print_rates(const std::vector<AppliedRate>& rates, bool json) {
+// `scope`: where the command has looked.
+void print_rates(const std::vector<AppliedRate>& rates, bool json, const char* scope) {
   boost::json::array list;
   TextTable table({"KIND", "DIRECTORY", "LIMIT PER MOUNT"});
   for (const AppliedRate& rate : rates) {
@@ -33,7 +34,7 @@ void print_rates(const std::vector<AppliedRate>& rates, bool json) {
     table.add({kind, rate.path, rate_text(rate.limit)});
   }
   if (json) return print_json(std::move(list));
-  if (rates.empty()) return print_line("no rate limits");
+  if (rates.empty()) return print_line("no rate limits {}", scope);
   table.print();
 }
 
@@ -44,7 +45,7 @@ int run_rate(const std::string& command, const RateArguments& arguments) {
   if (done && (bytes || changes)) done = set_rate(*directory, bytes, changes);
   const Result<std::vector<AppliedRate>> rates = done ? applied_rates(*directory) : done.error();
   if (!rates) return complain_about(command, arguments.directory, rates.error());
-  print_rates(*rates, arguments.json);
+  print_rates(*rates, arguments.json, "apply to this directory on this client");
   return kExitOk;
 }
 
@@ -52,7 +53,7 @@ int run_rate_list(const RateArguments& arguments) {
   const Result<MountedDirectory> directory = MountedDirectory::open(arguments.directory, show_progress);
   const auto rates = directory ? rates_below(*directory, arguments.directory) : directory.error();
   if (!rates) return complain_about("rate list", arguments.directory, rates.error());
-  print_rates(*rates, arguments.json);
+  print_rates(*rates, arguments.json, "are set in this tree; 'cairn rate get' shows those above it, and of exports");
   return kExitOk;
 }
 

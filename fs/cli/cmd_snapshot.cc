@@ -9,6 +9,7 @@
 
 #include "common/base/log.h"
 #include "common/base/quantity.h"
+#include "common/base/shell_word.h"
 #include "fs/admin/json/trees_json.h"
 #include "fs/admin/mirror/mirror_commands.h"
 #include "fs/admin/trees/snapshot_restore.h"
@@ -58,15 +59,63 @@ std::string next_run_note(const Schedule& schedule) {
   return "; the next at " + utc_text((now - now % every + every).count());
 }
 
-void print_schedule(const std::string& directory, const Schedule& schedule, bool rests) {
-  if (schedule.every_ms == 0) return print_line("{}: no schedule", directory);
-  print_line("{}: a snapshot every {}, keep {}{}{}", directory, duration_text(schedule.every_ms),
-             keep_rules_text(schedule.keep), schedule.lock_ms == 0 ? "" : ", lock " + duration_text(schedule.lock_ms),
-             rests ? std::string(resting_note(rests)) : next_run_note(schedule));
+std::string schedule_text(const std::string& directory, const Schedule& schedule, bool rests) {
+  if (schedule.every_ms == 0) return directory + ": no schedule of its own";
+  return fmt::format("{}: a snapshot every {}, keep {}{}{}", directory, duration_text(schedule.every_ms),
+                     keep_rules_text(schedule.keep),
+                     schedule.lock_ms == 0 ? "" : ", lock " + duration_text(schedule.lock_ms),
+                     rests ? std::string(resting_note(rests)) : next_run_note(schedule));
 }
 
 void print_owner_right(const std::string& directory, bool allowed) {
   print_line("{}: {} may snapshot and clone directories", directory, allowed ? "owners" : "only administrators");
+}
+
+std::string about_hidden_directories(const std::string& amount) {
+  return "directories above it that you cannot open on this mount have " + amount + ": ask an administrator";
+}
+
+// Empty only if it is certain that no directory above has any.
+std::vector<std::string> about_outer_snapshots(const OuterSnapshots& outer) {
+  if (!outer.hidden) return {"snapshots of the directories above may contain it: list those, too"};
+  std::vector<std::string> lines;
+  for (const auto& [path, below, info] : outer.directories) {
+    if (info.snapshots.empty()) continue;
+    lines.push_back(fmt::format("{} has {}, the newest from {}: see {}*/{}", path.string(),
+                                counted(info.snapshots.size(), "snapshot", "snapshots"),
+                                local_time_text(info.snapshots.back().created), shell_word(path_of_snapshot(path, "")),
+                                shell_word(below.string())));
+  }
+  if (outer.hidden->snapshots > 0)
+    lines.push_back(about_hidden_directories(counted(outer.hidden->snapshots, "snapshot", "snapshots")));
+  return lines;
+}
+
+std::vector<std::string> about_outer_schedules(const OuterSnapshots& outer) {
+  if (!outer.hidden) return {"schedules of the directories above also cover it: check those, too"};
+  std::vector<std::string> lines;
+  for (const auto& [path, below, info] : outer.directories) {
+    if (info.schedule.every_ms != 0) lines.push_back(schedule_text(path, info.schedule, info.rests));
+  }
+  if (outer.hidden->schedules > 0)
+    lines.push_back(about_hidden_directories(counted(outer.hidden->schedules, "schedule", "schedules")));
+  return lines;
+}
+
+void print_lines(const std::vector<std::string>& lines) {
+  for (const std::string& line : lines)
+    print_line("{}", line);
+}
+
+boost::json::object with_outer_snapshots(boost::json::object document, const OuterSnapshots& outer) {
+  boost::json::array above;
+  for (const auto& [path, below, info] : outer.directories)
+    above.emplace_back(snapshots_json(path, info)).as_object()["path_below"] = below.string();
+  document["above"] = std::move(above);
+  document["hidden_above"] = nullptr;
+  if (outer.hidden)
+    document["hidden_above"] = {{"snapshots", outer.hidden->snapshots}, {"schedules", outer.hidden->schedules}};
+  return document;
 }
 
 Result<void> list_snapshots(const SnapshotArguments& arguments) {
@@ -74,8 +123,9 @@ Result<void> list_snapshots(const SnapshotArguments& arguments) {
   if (!directory) return directory.error();
   Result<TreeInfoReply> info = directory->settings_and_snapshots();
   if (!info) return info.error();
+  const OuterSnapshots outer = find_outer_snapshots(*directory, arguments.path, *info);
   if (arguments.json) {
-    print_json(snapshots_json(arguments.path, *info));
+    print_json(with_outer_snapshots(snapshots_json(arguments.path, *info), outer));
     return {};
   }
   const bool has_locks = std::ranges::any_of(info->snapshots, &SnapshotInfo::locked_ms);
@@ -87,9 +137,12 @@ Result<void> list_snapshots(const SnapshotArguments& arguments) {
     if (has_locks) row.insert(row.end() - 1, lock_end_text(snapshot.locked_ms));
     table.add(std::move(row));
   }
-  if (info->snapshots.empty()) print_line("{}: no snapshots", arguments.path);
+  const std::vector<std::string> above = about_outer_snapshots(outer);
+  if (info->snapshots.empty())
+    print_line("{}: no snapshots of its own{}", arguments.path, above.empty() ? ", or of a directory above it" : "");
   if (!info->snapshots.empty()) table.print();
-  if (info->schedule.every_ms != 0) print_schedule(arguments.path, info->schedule, info->rests);
+  print_lines(above);
+  if (info->schedule.every_ms != 0) print_line("{}", schedule_text(arguments.path, info->schedule, info->rests));
   if (info->owner_snapshots) print_owner_right(arguments.path, true);
   return {};
 }
@@ -183,10 +236,15 @@ Result<void> schedule_snapshots(const SnapshotArguments& arguments) {
   if (!directory) return directory.error();
   Result<Schedule> schedule = change_schedule(*directory, arguments.schedule);
   if (!schedule) return schedule.error();
-  const bool rests = directory->settings().value_or(TreeInfoReply()).rests;
-  if (arguments.json)
-    print_json({{"path", arguments.path}, {"schedule", schedule_json(*schedule)}, {"resting", rests}});
-  if (!arguments.json) print_schedule(arguments.path, *schedule, rests);
+  const TreeInfoReply info = directory->settings().value_or(TreeInfoReply());
+  const OuterSnapshots outer = find_outer_snapshots(*directory, arguments.path, info);
+  if (arguments.json) {
+    print_json(with_outer_snapshots(
+        {{"path", arguments.path}, {"schedule", schedule_json(*schedule)}, {"resting", info.rests}}, outer));
+    return {};
+  }
+  print_line("{}", schedule_text(arguments.path, *schedule, info.rests));
+  if (schedule->every_ms == 0) print_lines(about_outer_schedules(outer));
   return {};
 }
 

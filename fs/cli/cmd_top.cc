@@ -93,13 +93,15 @@ std::vector<std::string> view_lines(const ActivityReply& reply, const TopView& v
     const Text name = name_with_place(row);
     lines.push_back(!row.reported ? fmt::format("{:>51}  {}", "not reported", name.shown()) : top_line(row.load, name));
   }
-  if (rows.empty()) lines.emplace_back(reply.complete ? "no calls" : "waiting for the first reports ...");
+  const char* none = reply.own_only ? "no calls of yours" : "no calls";
+  if (rows.empty()) lines.emplace_back(reply.complete ? none : "waiting for the first reports ...");
   return lines;
 }
 
 std::string total_line(const ActivityReply& reply, const TopArguments& arguments) {
   const Load& total = reply.activity.total;
   std::string whose = arguments.path.empty() ? counted(reply.mounts_total, "mount", "mounts") : arguments.path;
+  if (reply.own_only) whose += " (only your own calls)";
   if (reply.mounts_not_reported > 0) whose += fmt::format(" ({} not reported)", reply.mounts_not_reported);
   return fmt::format("{}: {} calls/s, {}/s read, {}/s written{}", printable(whose), total.calls,
                      human_bytes(total.read_bytes), human_bytes(total.written_bytes), limit_note(total));

@@ -3,6 +3,7 @@
 #include <csignal>
 #include <cstdio>
 #include <fmt/core.h>
+#include <map>
 #include <memory>
 #include <optional>
 #include <poll.h>
@@ -55,6 +56,8 @@ class TracePrinter {
   }
   bool empty() const { return traces_.empty(); }
   bool has_printed() const { return !summary_.by_call.empty(); }
+  // Whether a mount has left out the calls of other users.
+  bool own_only() const { return own_only_; }
 
   // Returns whether more calls are waiting.
   Result<bool> print_next() {
@@ -62,6 +65,7 @@ class TracePrinter {
     for (const std::unique_ptr<CallTrace>& trace : traces_) {
       const Result<TraceReply> reply = trace->next();
       if (!reply) return reply.error();
+      own_only_ = own_only_ || reply->own_only;
       print_losses(*reply);
       for (const CallRecord& call : reply->calls)
         print(call);
@@ -78,7 +82,9 @@ class TracePrinter {
   }
   void print_summary() const {
     if (arguments_.json) {
-      print_json(summary_json(summary_));
+      boost::json::object document = summary_json(summary_);
+      document["own_only"] = own_only_;
+      print_json(std::move(document));
       return;
     }
     if (!arguments_.summary && has_printed()) print_line("");
@@ -108,6 +114,7 @@ class TracePrinter {
   const TraceArguments& arguments_;
   std::vector<std::unique_ptr<CallTrace>> traces_;
   CallSummary summary_;
+  bool own_only_ = false;
 };
 
 // Without a path, adds all mounts of this machine that the user can open.
@@ -115,12 +122,18 @@ Result<void> add_traced_mounts(TracePrinter& printer, const std::string& path) {
   if (!path.empty()) return printer.add(path);
   Result<void> added = Error(ErrorCode::kNotFound, "this machine has no Cairn mount");
   std::set<uint32_t> devices;  // bind mounts share one
+  std::map<uint32_t, Error> skipped;
   for (const KernelMount& mount : kernel_mounts()) {
     if (devices.contains(mount.device_minor) || is_dead_mount(mount.mountpoint)) continue;
     added = printer.add(mount.mountpoint);
     if (added) devices.insert(mount.device_minor);
+    if (!added) skipped.emplace(mount.device_minor, added.error());
   }
-  return printer.empty() ? added : Result<void>();
+  if (printer.empty()) return added;
+  for (const auto& [device, error] : skipped) {
+    if (!devices.contains(device)) complain("trace: leaves out a mount", error);
+  }
+  return {};
 }
 
 Result<pid_t> start_traced(std::vector<std::string> command) {
@@ -184,8 +197,10 @@ int run_trace(TraceArguments arguments, const std::vector<std::string>& command)
   if (done) done = arguments.filter.past ? printer.print_waiting() : trace_until_interrupted(printer);
   if (!done) return complain_about("trace", arguments.path, done.error());
   if (arguments.summary) printer.print_summary();
-  if (arguments.filter.past && !arguments.summary && !arguments.json && !printer.has_printed())
-    print_line("no slow calls in the last hour");
+  if (arguments.json) return kExitOk;
+  if (arguments.filter.past && !arguments.summary && !printer.has_printed())
+    print_line("no slow calls{} in the last hour", printer.own_only() ? " of yours" : "");
+  if (printer.own_only()) print_line("only root sees the calls of other users");
   return kExitOk;
 }
 

@@ -116,19 +116,32 @@ std::string about_earlier_directory(const std::string& typed) {
 
 // Explains why a command has found nothing.
 std::string nothing_in_trash(const TrashSelection& selection, const TrashFilter& filter) {
+  const TrashSight& sight = selection.sight;
   const TrashFilter all;
   if (filter.since_ns != all.since_ns || filter.before_ns != all.before_ns)
-    return "the trash has nothing from that time";
+    return sight.denial("the trash has nothing from that time", "the trash shows you nothing from that time");
   Result<TreeInfoReply> settings = selection.base.settings();
-  if (settings && settings->trash_ms == 0) return "the trash is empty, and turned off; 'cairn trash set' turns it on";
+  if (settings && settings->trash_ms == 0) {
+    const std::string off = "turned off; 'cairn trash set' turns it on";
+    return sight.denial("the trash is empty, and " + off, "the trash shows you nothing, and is " + off);
+  }
   if (std::error_code ignored; std::filesystem::is_regular_file(filter.directory, ignored)) {
     // Vim renames the previous version before it removes it.
     const std::string backup = filter.directory + '~';
     const Result<TrashSelection> saved = select_trash({.directory = backup}, show_progress);
-    if (saved && !saved->chosen.empty()) return "the trash has only an editor's backup of this file: " + backup;
-    return "the trash has no version of this file: it keeps removed and replaced files, but not overwritten data";
+    const std::string found =
+        saved && !saved->chosen.empty()
+            ? "only an editor's backup of this file: " + backup
+            : "no version of this file: it keeps removed and replaced files, but not overwritten data";
+    return sight.denial("the trash has " + found, "the trash shows you " + found);
   }
-  return "the trash is empty" + about_earlier_directory(filter.directory);
+  const std::string earlier = about_earlier_directory(filter.directory);
+  return sight.denial("the trash is empty" + earlier, "the trash shows you nothing" + earlier);
+}
+
+// Follows output that could pass for complete.
+void print_trash_sight(const TrashSight& sight) {
+  if (!sight.all_users) print_line("{}", sight.explanation());
 }
 
 Result<void> trash_list(const TrashArguments& arguments) {
@@ -140,6 +153,7 @@ Result<void> trash_list(const TrashArguments& arguments) {
     print_line("{}: {}", arguments.filter.directory, nothing_in_trash(*selection, arguments.filter));
   } else {
     print_trash_table(*selection);
+    print_trash_sight(selection->sight);
   }
   return {};
 }
@@ -210,6 +224,7 @@ Result<void> trash_empty(const TrashArguments& arguments) {
   filter.unambiguous = true;
   Result<TrashSelection> selection = select_trash(filter, show_progress);
   if (!selection) return selection.error();
+  const TrashSight sight = selection->sight;
   Result<TrashPurged> purged = empty_trash(std::move(*selection));
   if (purged.failed_with(ErrorCode::kReadOnly)) {
     const Result<TrashSelection> left = select_trash(arguments.filter, show_progress);
@@ -217,6 +232,7 @@ Result<void> trash_empty(const TrashArguments& arguments) {
   }
   if (!purged) return purged.error();
   print_line("deleted {} with {}", counted(purged->entries, "entry", "entries"), human_bytes(purged->bytes));
+  print_trash_sight(sight);
   return {};
 }
 

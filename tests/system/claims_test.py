@@ -72,6 +72,8 @@ def claims_are_listed(cluster):
         cairn("claim", "take", path)
     for path in (f"{a}/top", f"{b}/top/offered"):
         assert "but no mount may change" in cairn("claim", "get", path)
+    os.mkdir(f"{a}/top-beside/inner")
+    assert "has claimed /top-beside above it" in cairn("claim", "list", f"{a}/top-beside/inner")
     cairn("claim", "offer", f"{b}/top/offered")
     assert cairn_json("claim", "list", f"{b}/top/deep/")["claims"] == [
         {"path": f"{b}/top/deep/gone", "host": "two", "mountpoint": b, "this_mount": True, "offered": False, "connected": True}]

@@ -72,7 +72,7 @@ def the_trash_does_not_open_closed_directories(cluster):
     assert trash_paths(mount, uid=BOB, groups=[STAFF]) == ["team/plans/next"]
     # Bob has left the team.
     assert trash_paths(mount, uid=BOB) == []
-    refused("not in the trash", "trash", "restore", mount, "team/plans/next", "--to", home, uid=BOB)
+    refused("directories that they may enter", "trash", "restore", mount, "team/plans/next", "--to", home, uid=BOB)
     cairn("trash", "empty", mount, uid=BOB)
     run(["setfacl", "-m", f"u:{BOB}:x", team])
     cairn("trash", "restore", mount, "--to", home, uid=BOB)

@@ -50,6 +50,7 @@ def commands_set_and_show_limits(cluster):
     for typed, value in (("100MiB", 100 * MIB), ("100M", 100 * MIB), ("100Mi", 100 * MIB), ("1.5 GB/s", 15 * 10**8), ("0", None), ("none", None)):
         cairn("rate", "set", f"{mount}/a", "--bytes-per-second", typed, "--changes-per-second", "2k")
         assert limits(inner) == [("tree", "/a", value, 2000)], typed
+    assert "'cairn rate get' shows those above" in cairn("rate", "list", inner)
     cairn("rate", "set", inner, "--bytes-per-second", "1G")
     assert "1.0 GiB/s, 7 changes/s" in cairn("rate", "set", inner, "--changes-per-second", "7/s")
     assert limits(inner) == [("tree", "/a/b", 1 << 30, 7), ("tree", "/a", None, 2000)]

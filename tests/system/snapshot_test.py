@@ -468,9 +468,38 @@ def owners_and_exports_limit_access(cluster):
     refused("only root", "quota", "set", f"{guest}/home", "--files", "5")
 
 
+def the_list_leads_to_the_snapshots_above(cluster):
+    cluster.tcp = True
+    (mount,) = start(cluster)
+    make_directory(f"{mount}/home", mode=0o711)
+    home = make_directory(f"{mount}/home/alice", ALICE)
+    assert "or of a directory above it" in cairn("snapshot", "list", home)
+    cairn("snapshot", "create", mount, "monday")
+    cairn("snapshot", "create", f"{mount}/home", "unlisted")
+    cairn("snapshot", "schedule", mount, "--every", "52w")
+    printed = cairn("snapshot", "list", home, uid=ALICE)
+    assert f"{mount}/.snapshots/*/home/alice" in printed and "cannot open on this mount have 1 snapshot:" in printed, printed
+    listed = cairn_json("snapshot", "list", home, uid=ALICE)
+    assert [(one["path"], one["path_below"], one["snapshots"][0]["name"]) for one in listed["above"]] == [(mount, "home/alice", "monday")], listed
+    assert f"{mount}: a snapshot every" in cairn("snapshot", "schedule", home)
+
+    exports(cluster, "add", "/home/alice", "--client", "laptop")
+    close(cluster)
+    guests = Guests(cluster)
+    # The path of the second mount leads through a directory that has snapshots, but does not contain it.
+    cairn("snapshot", "create", make_directory(f"{mount}/beside"), "unrelated")
+    for inner in (guests.mount("laptop") + "/home/alice", guests.mount("laptop", subdir="/home/alice", place=f"{mount}/beside/inner")):
+        listed = cairn_json("snapshot", "list", inner)
+        assert (listed["above"], listed["hidden_above"]) == ([], {"snapshots": 2, "schedules": 1}), listed
+        assert "2 snapshots: ask an administrator" in cairn("snapshot", "list", inner)
+        assert "1 schedule: ask an administrator" in cairn("snapshot", "schedule", inner)
+    cluster.umount(inner)
+
+
 if __name__ == "__main__":
     main([a_snapshot_keeps_everything, diff_names_each_change, clones_and_restores_equal_the_original, an_interrupted_restore_loses_nothing,
           a_rollback_keeps_the_settings_below, a_refused_rollback_leaves_nothing, a_snapshot_follows_a_lower_goal_and_the_command_says_so,
           a_rollback_is_not_alone, a_rollback_moves_no_export_or_mountpoint_aside, shortened_names_keep_whole_characters,
-          a_snapshot_is_one_instant, a_schedule_survives_a_failover, a_snapshot_waits_for_a_stopped_mount, owners_and_exports_limit_access],
+          a_snapshot_is_one_instant, a_schedule_survives_a_failover, a_snapshot_waits_for_a_stopped_mount, owners_and_exports_limit_access,
+          the_list_leads_to_the_snapshots_above],
          only_by_name=[a_stopped_mount_delays_a_snapshot_until_its_session_ends])

@@ -66,6 +66,7 @@ def users_see_only_their_own_calls_and_names_stay_text(cluster):
         wait_for("both programs", lambda: {"a\033[31m", "bobs"} <= names("programs", top(mnt)))
         own = wait_for("her calls", lambda: (answer := top(mnt, uid=ALICE)) and answer["programs"] and answer)
         assert "a\033[31m" in names("programs", own) and "secret" not in json.dumps(own) and "bobs" not in json.dumps(own), own
+        assert own["own_only"] and not top(mnt)["own_only"] and "only your own calls" in cairn("top", mnt, uid=ALICE)
         assert names("directories", top(f"{mnt}/secret")) <= {f"{mnt}/secret"}
         text = wait_for("her directory", lambda: "alice" in (text := cairn("top", mnt)) and text)
         assert "alice\\x1b[2J" in text and "\033" not in text, text

@@ -2,6 +2,7 @@
 ends."""
 
 import os
+import re
 import shutil
 import sqlite3
 from contextlib import closing
@@ -310,9 +311,19 @@ def owners_see_only_their_files(cluster):
     as_user(BOB, "rm", "-f", f"{shared}/of alice", f"{shared}/of bob")
     (entry,) = cairn_json("trash", "list", shared, uid=ALICE)["entries"]
     assert (entry["path"], entry["owner"], entry["removed_by"]) == ("of alice", ALICE, BOB), entry
-    refused("no entry has the id", "trash", "restore", shared, "--id", str(entry["id"]), uid=BOB)
-    cairn("trash", "empty", shared, uid=BOB)
+    refused("shows you no entry with the id", "trash", "restore", shared, "--id", str(entry["id"]), uid=BOB)
+    hint = "1 file of other users"
+    assert hint in cairn("trash", "list", shared, uid=BOB) and hint in cairn("trash", "empty", shared, uid=BOB)
     assert trash_paths(shared) == ["of alice"]
+    # Bob has removed her file, so he learns that it exists. Carol learns only that she does not see everything.
+    for uid, text in ((BOB, hint), (BOB + 1, "only their own files")):
+        for words in (["list", shared], ["list", shared, "--since", "1h"], ["restore", shared], ["restore", shared, "lost"], ["restore", f"{shared}/lost"]):
+            printed = attempt("trash", *words, uid=uid).stdout
+            assert text in printed and not re.search("of alice|is empty|not in the trash|has nothing", printed), printed
+    for uid, sight in ((0, (True, 0)), (BOB, (False, 1)), (BOB + 1, (False, 0))):
+        listed = cairn_json("trash", "list", shared, uid=uid)
+        assert (listed["all_users"], listed["hidden_files"]) == sight, listed
+    assert "noadmin" in cairn("trash", "list", cluster.mount("limited", "noadmin") + "/shared")
     refused("not restored", "trash", "restore", shared, "--to", make_directory(f"{mount}/closed"), uid=ALICE)
     cairn("trash", "restore", shared, uid=ALICE)
     assert os.listdir(shared) == ["of alice"]

@@ -83,6 +83,7 @@ boost::json::object activity_json(const ActivityReply& reply) {
   for (const CallRecord& call : activity.slowest)
     slowest.push_back(call_json(call));
   return {{"complete", reply.complete},
+          {"own_only", reply.own_only},
           {"total", load_json(activity.total)},
           {"mounts_total", reply.mounts_total},
           {"mounts_not_reported", reply.mounts_not_reported},

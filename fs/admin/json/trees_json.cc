@@ -85,7 +85,10 @@ boost::json::object trash_json(const TrashSelection& selection) {
                                           {"removed_by", known ? boost::json::value(entry.removed_by) : nullptr},
                                           {"left_ms", entry.left_ms}});
   }
-  return {{"path", selection.base_path.string()}, {"entries", std::move(entries)}};
+  return {{"path", selection.base_path.string()},
+          {"entries", std::move(entries)},
+          {"all_users", selection.sight.all_users},
+          {"hidden_files", selection.sight.hidden_files}};
 }
 
 }  // namespace cairn

@@ -7,6 +7,7 @@
 
 #include "common/base/quantity.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "fs/admin/trees/mount_borders.h"
 #include "fs/admin/trees/snapshot_locks.h"
 
 namespace cairn {
@@ -83,6 +84,28 @@ Result<std::vector<Difference>> diff_snapshots(const MountedDirectory& directory
   if (!changes) return changes.error();
   return compare_trees(path_of_snapshot(path, older), newer.empty() ? path : path_of_snapshot(path, newer), *changes,
                        directory.progress());
+}
+
+// Whatever fails stays counted as hidden. Beyond the mount's root, the path leads through unrelated directories.
+OuterSnapshots find_outer_snapshots(const MountedDirectory& directory, const std::string& path,
+                                    const TreeInfoReply& info) {
+  OuterSnapshots outer{.directories = {}, .hidden = info.above};
+  std::error_code ignored;
+  const std::filesystem::path inner = std::filesystem::canonical(path, ignored);
+  const Result<int> mount = mount_id_of(directory.descriptor(), path);
+  if (!outer.hidden || !mount) return outer;
+  for (std::filesystem::path above = inner; above.has_relative_path() && *outer.hidden != SnapshotsAbove{};) {
+    above = above.parent_path();
+    const Result<MountedDirectory> opened = MountedDirectory::open(above, directory.progress());
+    if (!opened) continue;
+    if (mount_id_of(opened->descriptor(), above).value_or(-1) != *mount) break;
+    Result<TreeInfoReply> found = opened->settings_and_snapshots();
+    if (!found || (found->snapshots.empty() && found->schedule.every_ms == 0)) continue;
+    outer.hidden->snapshots -= std::min(outer.hidden->snapshots, static_cast<uint32_t>(found->snapshots.size()));
+    if (found->schedule.every_ms != 0 && outer.hidden->schedules > 0) --outer.hidden->schedules;
+    outer.directories.push_back({above, inner.lexically_relative(above), std::move(*found)});
+  }
+  return outer;
 }
 
 Result<Schedule> change_schedule(const MountedDirectory& directory, const ScheduleChanges& changes) {

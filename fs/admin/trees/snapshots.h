@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <vector>
@@ -21,6 +22,22 @@ Result<void> delete_snapshot(const MountedDirectory& directory, const std::strin
 // `path` is that of `directory`. If `newer` is empty, compares with the directory as it is now.
 Result<std::vector<Difference>> diff_snapshots(const MountedDirectory& directory, const std::string& path,
                                                const std::string& older, const std::string& newer);
+
+// The snapshots and schedules of the directories above one, which also cover it.
+struct OuterSnapshots {
+  struct Directory {
+    std::filesystem::path path;
+    std::filesystem::path below;  // leads from there to the inner directory
+    TreeInfoReply info;
+  };
+  std::vector<Directory> directories;  // those that have some; the nearest first
+  // Of directories that the user cannot open, or that are above the mount or the exports. No value: the mount or the
+  // master is older than 0.7.0, so no directory was examined.
+  std::optional<SnapshotsAbove> hidden;
+};
+// `path` is that of `directory`, and `info` has its settings.
+OuterSnapshots find_outer_snapshots(const MountedDirectory& directory, const std::string& path,
+                                    const TreeInfoReply& info);
 
 // Parts without a value stay as they are.
 struct ScheduleChanges {

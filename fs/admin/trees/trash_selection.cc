@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <string_view>
+#include <unistd.h>
 
 #include "fs/admin/trees/trash_removals.h"
 
@@ -45,7 +46,8 @@ bool has_entries(const PathSet& known, const std::string& top) {
 }
 
 Result<PathSet> find_typed_paths(const TrashFilter& filter, const std::filesystem::path& top,
-                                 const std::filesystem::path& base, const std::vector<TrashEntry>& entries) {
+                                 const std::filesystem::path& base, const std::vector<TrashEntry>& entries,
+                                 const TrashSight& sight) {
   if (filter.paths.empty()) return PathSet{*path_below(base, top)};
   PathSet known, found;
   for (const TrashEntry& entry : entries)
@@ -57,8 +59,11 @@ Result<PathSet> find_typed_paths(const TrashFilter& filter, const std::filesyste
     const auto meant = std::ranges::find_if(meanings, [&](const std::filesystem::path& path) {
       return path_below(top, path) && has_entries(known, *path_below(base, path));
     });
-    if (meant == std::end(meanings))
-      return Error(ErrorCode::kNotFound, typed + " is not in the trash; 'cairn trash list' shows the paths");
+    if (meant == std::end(meanings)) {
+      return Error(ErrorCode::kNotFound,
+                   sight.denial(typed + " is not in the trash; 'cairn trash list' shows the paths",
+                                "the trash shows you no " + typed));
+    }
     const std::string chosen = *path_below(base, *meant);
     for (const std::filesystem::path& other : meanings) {
       if (!filter.unambiguous || !path_below(top, other) || path_below(base, other) == chosen) continue;
@@ -87,7 +92,33 @@ size_t count_foreign_files(const std::vector<TrashEntry>& chosen, const std::vec
       unlisted, [&](const TrashEntry& entry) { return !entry.directory && removals.contains(entry.removal); }));
 }
 
+// Masters and mounts up to 0.6.0 do not tell whether the user is an administrator.
+TrashSight sight_of(const MountedDirectory& directory, const ListTrashReply& trash, const TrashFilter& filter) {
+  if (trash.all_users.value_or(::geteuid() == 0)) return {};
+  const auto is_hidden_file = [&filter](const TrashEntry& entry) {
+    return !entry.directory && entry.removed >= filter.since_ns && entry.removed < filter.before_ns;
+  };
+  return {.all_users = false,
+          .hidden_files = static_cast<size_t>(std::ranges::count_if(trash.parents, is_hidden_file)),
+          .restriction = directory.settings().value_or(TreeInfoReply()).restriction};
+}
+
 }  // namespace
+
+std::string TrashSight::explanation() const {
+  if (all_users) return "";
+  std::string text = "users see only their own files, from directories that they may enter: ask the owner or root";
+  if (hidden_files > 0) {
+    text = fmt::format("{} of other users, removed by you or from your directories, {} hidden: ask the owners or root",
+                       hidden_files == 1 ? "1 file" : fmt::format("{} files", hidden_files),
+                       hidden_files == 1 ? "is" : "are");
+  }
+  return restriction.empty() ? text : text + "; " + restriction;
+}
+
+std::string TrashSight::denial(const std::string& is_absent, const std::string& is_not_shown) const {
+  return all_users ? is_absent : is_not_shown + "; " + explanation();
+}
 
 Result<TrashSelection> select_trash(const TrashFilter& filter, const ShowProgress& progress) {
   if (filter.directory.empty()) return Error(ErrorCode::kInvalid, "the path is empty");
@@ -110,6 +141,7 @@ Result<TrashSelection> select_trash(const TrashFilter& filter, const ShowProgres
     // The masters list a directory again if it has moved meanwhile.
     list->erase(std::ranges::unique(*list, {}, &TrashEntry::inode).begin(), list->end());
   }
+  const TrashSight sight = sight_of(*directory, *trash, filter);
   const auto is_below_top = [tops = PathSet{*path_below(base, top)}](const TrashEntry& entry) {
     return is_at_or_below(entry.path, tops);
   };
@@ -119,12 +151,14 @@ Result<TrashSelection> select_trash(const TrashFilter& filter, const ShowProgres
     const std::string cause = settings && settings->trash_ms == 0
                                   ? ", which is off here; 'cairn trash set' turns it on for later removals"
                                   : "";
-    return Error(ErrorCode::kNotFound, "it does not exist, and is not in the trash" + cause);
+    return Error(ErrorCode::kNotFound,
+                 sight.denial("it does not exist, and is not in the trash" + cause,
+                              "it does not exist, and you see no such entry in the trash" + cause));
   }
-  Result<PathSet> paths = find_typed_paths(filter, top, base, entries);
+  Result<PathSet> paths = find_typed_paths(filter, top, base, entries, sight);
   if (!paths) return paths.error();
 
-  TrashSelection selection{.base = std::move(*directory), .base_path = base};
+  TrashSelection selection{.base = std::move(*directory), .base_path = base, .sight = sight};
   std::vector<TrashEntry> parents = name_parents(entries, trash->parents);
   selection.other_directories = parents;
   const auto is_asked_for = [&](const TrashEntry& entry) {
@@ -144,10 +178,10 @@ Result<TrashSelection> select_trash(const TrashFilter& filter, const ShowProgres
     selection.older = all - selection.chosen.size();
   }
   selection.foreign_files = count_foreign_files(selection.chosen, trash->parents);
-  if (!missing_ids.empty())
-    return Error(ErrorCode::kNotFound,
-                 fmt::format("no entry has the id {}; 'cairn trash list' shows the ids", *missing_ids.begin()));
-  return selection;
+  if (missing_ids.empty()) return selection;
+  const std::string id = std::to_string(*missing_ids.begin());
+  return Error(ErrorCode::kNotFound, sight.denial("no entry has the id " + id + "; 'cairn trash list' shows the ids",
+                                                  "the trash shows you no entry with the id " + id));
 }
 
 }  // namespace cairn

@@ -21,10 +21,25 @@ struct TrashFilter {
   bool unambiguous = false;       // a relative path with several meanings is refused
 };
 
+// How much of a directory's trash the user sees.
+struct TrashSight {
+  bool all_users = true;
+  // Files of other users anywhere in this trash that the user has removed, or that were in the user's directories. The
+  // masters report neither their names nor any other files.
+  size_t hidden_files = 0;
+  std::string restriction = {};  // as in TreeInfoReply
+
+  // Says why the user may not see an entry, and whom to ask. Empty if the user sees all.
+  std::string explanation() const;
+  // The message that nothing was found: `is_absent` if that is certain, or else `is_not_shown` with the explanation.
+  std::string denial(const std::string& is_absent, const std::string& is_not_shown) const;
+};
+
 struct TrashSelection {
   // TrashFilter::directory, or the nearest directory above it that exists. Paths of entries are relative to it.
   MountedDirectory base;
   std::filesystem::path base_path;
+  TrashSight sight = {};
   std::vector<TrashEntry> chosen = {};             // in the order of their removal
   std::vector<TrashEntry> other_directories = {};  // the other removed directories, in the same order
   size_t older = 0;                                // entries that are left out for TrashFilter::with_older

@@ -86,13 +86,13 @@ async function showTrash(tree, page) {
   showDialog(`Trash of ${tree.path}`, place, h("div", { class: "buttons" }, closeButton()));
   // A directory is restored by its path, so only its newest version can be chosen.
   const mayRestore = (entry, entries) => !entry.directory || entry === entries.find((one) => one.path === entry.path);
-  renderLoaded(place, await ask("trash", { path: exact(tree, "path") }), ({ entries, total }) => [table([
+  renderLoaded(place, await ask("trash", { path: exact(tree, "path") }), ({ entries, total, all_users }) => [table([
     ["Entry", (entry) => entry.path + (entry.directory ? "/" : ""), "name"],
     ["Size", (entry) => entry.directory ? "–" : bytes(entry.size_bytes), "number"],
     ["Removed", (entry) => dateAndTime(entry.removed), "number"],
     ["Left", (entry) => duration(entry.left_ms), "number"],
     ["", (entry) => page.mayChange && mayRestore(entry, entries) && h("button", { onclick: () => restore(tree, entry) }, "Restore"), "actions"],
-  ], entries.reverse(), "The trash is empty."),
+  ], entries.reverse(), all_users ? "The trash is empty." : "The dashboard's user has no entries, and may not see those of others."),
   total > entries.length && note(`These are the newest of ${count(total)} entries. 'cairn trash list' shows all.`)]);
 }
 

@@ -121,15 +121,17 @@ Result<std::string> MountActivity::answer(uint16_t method, const std::string& me
   if (method == Method<ActivityRequest>::kId) {
     Result<ActivityReply> reply = activity_for(viewer);
     if (!reply) return reply.error();
+    reply->own_only = !user.admin;
     return encode_to_fit(std::move(*reply));
   }
   const Result<TraceRequest> request = decode<TraceRequest>(message);
   if (!request) return request.error();
   const TimePoint now = tasks_.clock().now();
   refresh(now);
-  const Result<TraceReply> reply = readers_.read(viewer, programs_.of(thread, now)->process, *request, now);
+  Result<TraceReply> reply = readers_.read(viewer, programs_.of(thread, now)->process, *request, now);
   refresh(now);
   if (!reply) return reply.error();
+  reply->own_only = !user.admin;
   return encode(*reply);
 }
 

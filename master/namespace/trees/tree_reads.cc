@@ -109,6 +109,19 @@ AccountInfo info_of(const RecordReader& records, AccountId id, uint64_t log_time
           .rests = account.limits.any() && quota_rests(records, id)};
 }
 
+SnapshotsAbove count_snapshots_above(const RecordReader& records, InodeId directory) {
+  SnapshotsAbove counts;
+  if (in_snapshot(directory)) return counts;
+  records.each_above(directory, [&](InodeId above) {
+    if (const TreeRecord* tree = above != directory ? records.trees.find(above) : nullptr) {
+      counts.snapshots += tree->named;
+      counts.schedules += tree->schedule.every_ms != 0 ? 1 : 0;
+    }
+    return true;
+  });
+  return counts;
+}
+
 // Some of them may not exist.
 Result<std::vector<AccountId>> chosen_accounts(const RecordReader& records, const AccountsRequest& request) {
   const User& user = request.user;
@@ -167,6 +180,7 @@ Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfo
   reply.unfilled = records.counters().trees.unfilled;
   reply.claim = nearest_claim(records, asker, request.directory);
   if (reply.claim) reply.claim->path = shortened(std::move(reply.claim->path));
+  if (request.after == 0) reply.above = count_snapshots_above(records, request.directory);
   const TreeRecord* tree = records.trees.find(request.directory);
   if (!tree) return reply;
   reply.schedule = tree->schedule;
@@ -215,7 +229,7 @@ Result<TreeInfoReply> read_claims(const RecordReader& records, const TreeInfoReq
 
 Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRequest& request, uint64_t log_time_ms) {
   if (Result<InodeRecord> directory = find_directory(records, request.directory); !directory) return directory.error();
-  ListTrashReply reply;
+  ListTrashReply reply{.all_users = request.user.admin};
   std::map<std::pair<InodeId, InodeId>, std::optional<std::string>> paths;  // by directory and TrashRecord::root
   size_t bytes = 0;
   const auto add = [&](const InodeRecord& inode, const TrashRecord& entry) {
