@@ -33,12 +33,14 @@ Program Programs::read(uint32_t thread) const {
   Program program;
   if (thread == 0) return program;
   std::string status = about_(static_cast<int>(thread), "status");
-  const std::optional<CallerInfo::Identity> identity = identity_in(status);
-  if (!identity) return program;
-  program.uid = own_users().outside(identity->uid);
-  program.borrows_user =
-      identity->uid != 0 && status_line(status, "\nUid:\t") != fmt::format("{0}\t{0}\t{0}\t{0}", identity->uid);
-  program.process = identity->process;
+  if (const std::optional<CallerInfo::Identity> identity = identity_in(status)) {
+    program.uid = own_users().outside(identity->uid);
+    program.borrows_user =
+        identity->uid != 0 && status_line(status, "\nUid:\t") != fmt::format("{0}\t{0}\t{0}\t{0}", identity->uid);
+  } else if (!is_kernel_thread(status)) {
+    return program;
+  }
+  program.process = leading_number<uint32_t>(status_line(status, "\nTgid:\t"), 10);
   program.parent = leading_number<uint32_t>(status_line(status, "\nPPid:\t"), 10);
   // Threads often have names of their own.
   if (program.process != 0 && program.process != thread) status = about_(static_cast<int>(program.process), "status");

@@ -19,7 +19,7 @@ namespace cairn {
 
 struct Program {
   std::string name = "?";
-  uint32_t uid = kUnknownUser;  // as the cluster numbers it
+  uint32_t uid = kUnknownUser;  // as the cluster numbers it; unknown for a thread of the kernel
   uint32_t process = 0;         // 0: the kernel itself, or a thread that /proc does not show
   uint32_t parent = 0;
   bool borrows_user = false;  // as a thread of a file server, whose next call may be for another user

@@ -65,7 +65,9 @@ CallerState caller_state_of(std::string_view status) {
 }
 
 bool CallerInfo::is_effective(int thread, int capability) const {
-  return thread > 0 && (bit_set(status_of(thread), "\nCapEff:") >> capability & 1) != 0;
+  if (thread <= 0) return false;
+  const std::string status = status_of(thread);
+  return (bit_set(status, "\nCapEff:") >> capability & 1) != 0 && !is_kernel_thread(status);
 }
 
 // Compares the maps (user_namespaces(7)): a process can map all users of this namespace only with a capability over
@@ -102,6 +104,11 @@ bool is_ending_by(std::string_view status) {
   return status.contains("\nFDSize:\t0\n");
 }
 
+// No program can ignore SIGSTOP. The line "Kthread:" would be clearer, but Linux 6.1 lacks it.
+bool is_kernel_thread(std::string_view status) {
+  return (bit_set(status, "\nSigIgn:") & bit(SIGSTOP)) != 0;
+}
+
 std::optional<CallerInfo::Identity> CallerInfo::identity(int thread) const {
   return thread > 0 ? identity_in(status_of(thread)) : std::nullopt;
 }
@@ -110,7 +117,7 @@ std::optional<CallerInfo::Identity> CallerInfo::identity(int thread) const {
 std::optional<CallerInfo::Identity> identity_in(std::string_view status) {
   constexpr size_t kForFiles = 3;
   const std::vector<uint32_t> users = numbers_in(status, "\nUid:"), groups = numbers_in(status, "\nGid:");
-  if (users.size() <= kForFiles || groups.size() <= kForFiles) return std::nullopt;
+  if (users.size() <= kForFiles || groups.size() <= kForFiles || is_kernel_thread(status)) return std::nullopt;
   const std::vector<uint32_t> process = numbers_in(status, "\nTgid:");
   return CallerInfo::Identity{.uid = users[kForFiles],
                               .gid = groups[kForFiles],

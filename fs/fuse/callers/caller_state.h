@@ -1,6 +1,9 @@
 // CallerInfo reads from /proc what the kernel knows about a thread that waits for this mount: pending signals,
 // capabilities and ids. The signals show whether the thread is being killed, because FUSE reports only that a signal
 // arrived, not which one. Stateless.
+//
+// A thread of the kernel has neither ids nor capabilities here. /proc shows it as root, even while it acts for another
+// user, as the threads of the NFS server do.
 #pragma once
 
 #include <cstdint>
@@ -30,8 +33,8 @@ class CallerInfo {
   // The same for a file with this owner and group. A capability in another user namespace counts if both are mapped
   // there.
   bool has_capability_for(int thread, int capability, uint32_t uid, uint32_t gid) const;
-  // The ids that count for file access (credentials(7)), numbered as in this process. None if /proc does not show the
-  // thread.
+  // The ids that count for file access (credentials(7)), numbered as in this process. None if /proc does not show
+  // them.
   struct Identity {
     uint32_t uid = 0, gid = 0;
     std::vector<uint32_t> groups;  // supplementary groups
@@ -55,6 +58,7 @@ class CallerInfo {
 // These parse /proc/THREAD/status.
 CallerState caller_state_of(std::string_view status);
 bool is_ending_by(std::string_view status);
+bool is_kernel_thread(std::string_view status);
 std::optional<CallerInfo::Identity> identity_in(std::string_view status);
 // Parses /proc/THREAD/syscall. False only if the thread certainly makes another call than a rename.
 bool may_rename_by(std::string_view call);

@@ -2,7 +2,8 @@
 // nothing else (docs/decisions/024-removals.md).
 //
 // A removal is what one process removes. A process begins its next removal when it opens a directory after it has
-// created, renamed or synced a file.
+// created, renamed or synced a file. Threads of the kernel have no removals: the NFS server spreads one `rm -r` over
+// all its threads.
 //
 // It also knows the session in which a removal began. The kernel first asks for the names and attributes on the path,
 // so these requests wait for a new session, and the removal itself arrives in that one.

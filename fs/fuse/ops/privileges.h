@@ -52,7 +52,7 @@ class Privileges {
 
  private:
   using Identity = CallerInfo::Identity;
-  // The caller's ids, numbered as in files. None if /proc does not show the caller.
+  // The caller's ids, numbered as in files. None if /proc does not show them.
   std::optional<Identity> identity(const Caller& caller) const;
   Task<Result<void>> drop(InodeRef inode, Attributes now, Caller caller, bool clear_set_id);
   Task<Result<bool>> loses_set_gid(InodeId inode, Caller caller);

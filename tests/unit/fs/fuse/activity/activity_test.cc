@@ -97,6 +97,13 @@ TEST(ProgramsOfThreads, AFileServersNextCallMayBeForAnotherUser) {
   EXPECT_EQ(programs.of(5, TimePoint(1s))->uid, 8U);
 }
 
+TEST(ProgramsOfThreads, TheKernelsNfsServerHasANameButNoUser) {
+  Programs programs([](int /*thread*/, const char* /*file*/) {
+    return "Name:\tnfsd\nTgid:\t5\nPPid:\t2\nUid:\t0\t0\t0\t0\nGid:\t0\t0\t0\t0\nSigIgn:\tffffffffffffffff\n";
+  });
+  EXPECT_EQ(*programs.of(5, TimePoint(1s)), (Program{.name = "nfsd", .uid = kUnknownUser, .process = 5, .parent = 2}));
+}
+
 TEST(ProgramsOfThreads, AnOrphanDescendsFromTheProcessThatHasAdoptedIt) {
   std::map<int, int> parents{{5, 1}, {6, 5}, {7, 6}, {8, 7}};
   Programs programs([&parents](int thread, const char* /*file*/) {

@@ -84,6 +84,30 @@ TEST(CallerState, FilesSeeTheFilesystemIds) {
   EXPECT_EQ(kCallers.identity(::getpid())->uid, ::geteuid());
 }
 
+TEST(CallerState, AThreadOfTheNfsServerIsNotRoot) {
+  const auto root_ignoring = [](const char* signals) {
+    return CallerInfo([signals](int, const char*) {
+      return std::string("Name:\tnfsd\nUid:\t0\t0\t0\t0\nGid:\t0\t0\t0\t0\nCapEff:\t1ffffffffff\nSigIgn:\t") + signals;
+    });
+  };
+  // Older NFS servers accept SIGHUP, SIGINT, SIGQUIT and SIGKILL.
+  for (const char* signals : {"ffffffffffffffff", "fffffffffffffef8"}) {
+    EXPECT_FALSE(root_ignoring(signals).identity(7));
+    EXPECT_FALSE(root_ignoring(signals).has_capability(7, CAP_FSETID));
+    EXPECT_FALSE(root_ignoring(signals).has_capability_for(7, CAP_FOWNER, 1, 1));
+  }
+  const CallerInfo program = root_ignoring("fffffffffffbfeff");  // all that it can
+  EXPECT_TRUE(program.identity(7));
+  EXPECT_TRUE(program.has_capability(7, CAP_FSETID));
+}
+
+TEST(CallerState, ThisKernelsThreadsAreRecognized) {
+  EXPECT_FALSE(is_kernel_thread(read_proc(::getpid(), "status")));
+  const std::string first = read_proc(2, "status");
+  if (!first.starts_with("Name:\tkthreadd\n")) GTEST_SKIP() << "this PID namespace has no threads of the kernel";
+  EXPECT_TRUE(is_kernel_thread(first));
+}
+
 TEST(CallerState, CapabilitiesInAUserNamespaceAreForWhoIsMappedThere) {
   int told[2];
   ASSERT_EQ(::pipe(told), 0);

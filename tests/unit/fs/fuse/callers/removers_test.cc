@@ -65,6 +65,18 @@ TEST_F(RemoversTest, ARemovalOutlastsManyOtherThreads) {
   }
 }
 
+TEST_F(RemoversTest, TheThreadsOfTheNfsServerNeitherNameRootNorSplitARemoval) {
+  const CallerInfo server([](int thread, const char*) {
+    return fmt::format("\nTgid:\t{}\nUid:\t0 0 0 0\nGid:\t0 0 0 0\nSigIgn:\tffffffffffffffff\n", thread);
+  });
+  Removers of_server(loop.world().clock(), server);
+  const Remover first = of_server.removes({.uid = kUnknownUser, .pid = 7}, kHere);
+  const Remover second = of_server.removes({.uid = 1000, .pid = 8}, kHere);  // older kernels name the user
+  EXPECT_EQ(first.user, std::nullopt);
+  EXPECT_EQ(second.user, 1000u);
+  EXPECT_EQ(first.removal, second.removal);
+}
+
 TEST_F(RemoversTest, AThreadOfAnotherPidNamespaceHasNoRemoval) {
   removers.locks(0, kHere);
   EXPECT_EQ(removes(0).removal, 0u);
