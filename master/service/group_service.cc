@@ -116,6 +116,7 @@ MasterStatusReply GroupService::status() const {
   reply.stalled = log.stalled;
   reply.stopping = stopping_;
   reply.machine = core_.world().machine_id();
+  reply.now = core_.world().clock().wall().ns;
   const uint64_t sessions = std::min(core_.machine().counters().sessions, 100 * kProbingSessions);
   reply.probe_ms = static_cast<uint32_t>(1000 * sessions * sessions / (kProbingSessions * kProbingSessions));
   for (const GroupMember& member : core_.log().members()) {

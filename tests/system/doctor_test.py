@@ -150,6 +150,16 @@ def certificates_that_end_soon_are_named_until_they_are_renewed(cluster):
     assert "'laptop' expires" in said and f"{keys}/client.crt" in said, said
 
 
+def a_client_learns_that_its_clock_is_wrong(cluster):
+    cluster.tcp, cluster.chunkservers = True, 1
+    cluster.up()
+    keys = f"{cluster.folder}/keys"
+    issue(cluster, "client", "laptop", 100, keys)
+    done = attempt("doctor", "--json", "--master", cluster.masters(), env={**os.environ, "CAIRN_TLS_DIR": keys, "LD_PRELOAD": WRONG_CLOCK})
+    texts = {one["check"]: one["text"] for one in json.loads(done.stdout)["findings"]}
+    assert "not_administrator" in texts and texts.get("clock", "").startswith("the clock of this machine is 5 min ahead of"), texts
+
+
 def a_user_without_access_is_told_that_and_nothing_else(cluster):
     cluster.up()
     keys, empty = f"{cluster.folder}/keys", f"{cluster.folder}/empty"
@@ -171,4 +181,4 @@ def a_user_without_access_is_told_that_and_nothing_else(cluster):
 
 main([a_wrong_clock_and_dead_servers_are_named, a_delayed_disk_is_named_by_doctor_trace_and_top, a_measurement_shows_progress_and_cleans_up,
       a_bundle_has_logs_but_no_secrets, certificates_that_end_soon_are_named_until_they_are_renewed,
-      a_user_without_access_is_told_that_and_nothing_else])
+      a_client_learns_that_its_clock_is_wrong, a_user_without_access_is_told_that_and_nothing_else])

@@ -40,6 +40,13 @@ std::string version_of(const std::string& program) {
   return program.substr(program.rfind(' ') + 1);
 }
 
+// The same for all servers on one machine. For a server that was not examined, only its address is known.
+std::string machine_of(const ProbedServer& server) {
+  if (server.examined) return server.examined->machine;
+  const Result<Address> address = parse_address(server.address);
+  return address ? address->host_or_path : server.address;
+}
+
 // Adds the files of this machine to `expiring`, and reports all. `cluster`: 0 if it is not known.
 void report_expiry(ExpiringCertificates expiring, const std::vector<StoredCertificate>& stored, ClusterId cluster,
                    WallTime now, Diagnosis& diagnosis) {
@@ -55,11 +62,14 @@ void report_expiry(ExpiringCertificates expiring, const std::vector<StoredCertif
 class ClusterChecks {
  public:
   ClusterChecks(const Examination& examination, Diagnosis& diagnosis) : seen_(examination), diagnosis_(diagnosis) {
+    for (const ProbedServer& server : seen_.servers) {
+      any_examined_ = any_examined_ || server.examined;
+      any_clock_ = any_clock_ || server.clock_ahead;
+    }
     std::set<std::string> machines;
     for (const ProbedServer& server : seen_.servers) {
-      if (server.examined) machines.insert(server.examined->machine);
+      if (server.examined || !any_examined_) machines.insert(machine_of(server));
     }
-    any_examined_ = !machines.empty();
     one_machine_ = machines.size() == 1;
   }
 
@@ -70,7 +80,7 @@ class ClusterChecks {
     check_network();
     check_certificates();
     check_versions();
-    if (any_examined_) check_clocks();
+    if (any_clock_) check_clocks();
     if (any_examined_) check_disks();
     if (any_examined_) check_encryption();
     if (seen_.status.leader) check_layout(*seen_.status.leader);
@@ -158,14 +168,18 @@ class ClusterChecks {
         "each call that needs a server takes at least this long; a disk cache (-o cache_dir) helps readers");
   }
 
-  // Compares with the median, so that the finding names the clock that is wrong.
+  // Compares with the median, so that the finding names the clock that is wrong. Between this machine and a single
+  // server there is no majority, so the finding names both.
   void check_clocks() {
     begin("clocks");
     std::vector<std::pair<Duration, Duration>> offsets(1);  // each with its error; the first is this machine's
+    std::string others;
     for (const ProbedServer& server : seen_.servers) {
-      if (server.examined) offsets.emplace_back(server.clock_ahead, server.clock_error);
+      if (!server.clock_ahead) continue;
+      offsets.emplace_back(*server.clock_ahead, server.clock_error);
+      others = others.empty() ? "that of " + server.name() : "the others";
     }
-    std::ranges::sort(offsets);
+    if (offsets.size() > 2) std::ranges::sort(offsets);
     const Duration usual = offsets[offsets.size() / 2].first;
     const Duration usual_error = offsets[offsets.size() / 2].second;
     Cases wrong;
@@ -173,13 +187,13 @@ class ClusterChecks {
       const Duration offset = std::chrono::abs(ahead - usual);
       if (offset <= kClockOffsetMax + usual_error + error) return;
       const Duration rounded = offset < 60s ? offset : std::chrono::round<std::chrono::seconds>(offset);
-      wrong.push_back(fmt::format("the clock of {} is {} {} the others", whose,
+      wrong.push_back(fmt::format("the clock of {} is {} {} {}", whose,
                                   human_duration_ms(to_microseconds(rounded) / 1000),
-                                  ahead > usual ? "ahead of" : "behind"));
+                                  ahead > usual ? "ahead of" : "behind", others));
     };
     compare("this machine", Duration::zero(), Duration::zero());
     for (const ProbedServer& server : seen_.servers) {
-      if (server.examined) compare(server.name(), server.clock_ahead, server.clock_error);
+      if (server.clock_ahead) compare(server.name(), *server.clock_ahead, server.clock_error);
     }
     add("clock", true, wrong,
         "synchronize it ('timedatectl set-ntp true'): certificates, file times and schedules depend on it");
@@ -193,7 +207,8 @@ class ClusterChecks {
     Cases unexamined;
     for (const ProbedServer& server : seen_.servers) {
       if (server.reach == Reach::kAll && server.error && server.error->code == ErrorCode::kUnauthorized)
-        unexamined = {"the clocks and disks of the servers were not checked"};
+        unexamined = {any_clock_ ? "the disks of the servers and the clocks of the chunkservers were not checked"
+                                 : "the clocks and disks of the servers were not checked"};
       if (leader && leader->certificates) continue;
       if (seen_.uses_tls && leader) unreported = {"the leader does not report the certificates of mounts and servers"};
       if (!server.examined || server.examined->certificate_expires == 0) continue;
@@ -320,13 +335,11 @@ class ClusterChecks {
   // The failure domain of a server, or else its machine. Masters have the domain of a chunkserver beside them.
   std::string place_of(const ProbedServer& server) const {
     if (!server.domain.empty()) return server.domain;
-    if (!server.examined) return server.address;
+    const std::string machine = machine_of(server);
     for (const ProbedServer& other : seen_.servers) {
-      if (server.is_master && !other.domain.empty() && other.examined &&
-          other.examined->machine == server.examined->machine)
-        return other.domain;
+      if (server.is_master && !other.domain.empty() && machine_of(other) == machine) return other.domain;
     }
-    return server.examined->machine;
+    return machine;
   }
 
   void check_layout(const StatusReply& status) {
@@ -366,6 +379,7 @@ class ClusterChecks {
   Diagnosis& diagnosis_;
   std::string area_;
   bool any_examined_ = false;
+  bool any_clock_ = false;
   bool one_machine_ = false;  // as in a local cluster, whose layout is not meant to survive anything
 };
 

@@ -53,13 +53,26 @@ Task<Result<void>> probe_network(World& world, RpcClient& client, ProbedServer& 
   co_return large;
 }
 
-Task<Result<void>> probe_machine(World& world, RpcClient& client, ProbedServer& server) {
+// Sends a request whose reply has the server's time, and compares that with this machine's.
+template <class Request>
+Task<Result<typename Method<Request>::Reply>> probe_clock(World& world, RpcClient& client, ProbedServer& server) {
   const WallTime asked = world.clock().wall();
-  auto quick = co_await typed_call(client, ExamineRequest{}, {.deadline = world.clock().now() + kPingLimit});
+  auto answer = co_await typed_call(client, Request{}, {.deadline = world.clock().now() + kPingLimit});
+  if (!answer) co_return answer.error();
+  if (answer->reply.now != 0) {
+    server.clock_error = Duration(world.clock().wall().ns - asked.ns) / 2;
+    server.clock_ahead = Duration(answer->reply.now - asked.ns) - server.clock_error;
+  }
+  co_return std::move(answer->reply);
+}
+
+// Only an administrator may examine a server, but a master reports its time to every certificate.
+Task<Result<void>> probe_machine(World& world, RpcClient& client, ProbedServer& server) {
+  Result<ExamineReply> quick = co_await probe_clock<ExamineRequest>(world, client, server);
+  if (!quick && server.is_master && quick.code() == ErrorCode::kUnauthorized)
+    (void)co_await probe_clock<MasterStatusRequest>(world, client, server);
   if (!quick) co_return quick.error();
-  server.clock_error = Duration(world.clock().wall().ns - asked.ns) / 2;
-  server.clock_ahead = Duration(quick->reply.now - asked.ns) - server.clock_error;
-  server.examined = std::move(quick->reply);
+  server.examined = std::move(*quick);
   auto whole =
       co_await typed_call(client, ExamineRequest{.disks = true}, {.deadline = world.clock().now() + kDiskProbeLimit});
   if (!whole) co_return whole.error();

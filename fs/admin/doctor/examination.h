@@ -30,8 +30,8 @@ struct ProbedServer {
   int pings = 0;         // of one packet each
   int pings_resent = 0;  // of these, because the packet or its acknowledgement did not arrive
   std::optional<ExamineReply> examined;
-  Duration clock_ahead{};  // of this machine's clock
-  Duration clock_error{};  // of that measurement
+  std::optional<Duration> clock_ahead;  // of this machine's clock; none: the server did not report its time
+  Duration clock_error{};               // of that measurement
 
   std::string name() const { return (is_master ? "master " : "chunkserver ") + brief_address(address); }
 };

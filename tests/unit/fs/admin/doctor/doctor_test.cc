@@ -30,7 +30,15 @@ class Doctor : public testing::Test {
         .works = true,
         .reach = ProbedServer::Reach::kAll,
         .examined =
-            ExamineReply{.machine = machine, .files_max = 100'000, .disks = {{.folder = "/d", .device = "sdb"}}}});
+            ExamineReply{.machine = machine, .files_max = 100'000, .disks = {{.folder = "/d", .device = "sdb"}}},
+        .clock_ahead = 0s});
+  }
+  void use_certificate_of_client() {
+    for (ProbedServer& server : seen_.servers) {
+      server.examined.reset();
+      server.error = Error(ErrorCode::kUnauthorized, "examine needs an administrator's certificate");
+      if (!server.is_master) server.clock_ahead.reset();
+    }
   }
   ExamineReply& examined(size_t server) { return seen_.servers.at(server).examined.value(); }
   Checks findings() {
@@ -66,6 +74,31 @@ TEST_F(Doctor, ASmallClockOffsetCountsAlthoughOneServerAnswersSlowly) {
     seen_.servers[i].clock_ahead = 300ms;
   ASSERT_EQ(findings(), Checks{"clock!"});
   EXPECT_EQ(diagnosis_.findings[0].text, "the clock of this machine is 300 ms behind the others");
+}
+
+TEST_F(Doctor, AClientComparesItsClockWithThoseOfTheMasters) {
+  use_certificate_of_client();
+  EXPECT_EQ(findings(), Checks{"not_administrator"});
+  for (const size_t master : {0U, 2U, 4U})
+    seen_.servers[master].clock_ahead = -300ms;
+  ASSERT_EQ(findings(), (Checks{"not_administrator", "clock!"}));
+  EXPECT_EQ(diagnosis_.findings[1].text, "the clock of this machine is 300 ms ahead of the others");
+  seen_.servers[2].clock_ahead = seen_.servers[4].clock_ahead = std::nullopt;
+  ASSERT_EQ(findings(), (Checks{"not_administrator", "clock!"}));
+  EXPECT_EQ(diagnosis_.findings[1].text, "the clock of this machine is 300 ms ahead of that of master a:0");
+  seen_.servers[0].clock_ahead.reset();  // all masters run 0.6.0
+  EXPECT_EQ(findings(), Checks{"not_administrator"});
+  EXPECT_EQ(std::ranges::count(diagnosis_.checked, "clocks"), 0);
+}
+
+TEST_F(Doctor, AClientJudgesTheLayoutByAddresses) {
+  use_certificate_of_client();
+  seen_.servers[4].address = "b:4";
+  seen_.servers[5].address = "b:5";
+  EXPECT_EQ(findings(), (Checks{"not_administrator", "goal!", "masters_together!"}));
+  for (size_t i = 0; i < seen_.servers.size(); ++i)
+    seen_.servers[i].address = fmt::format("a:{}", 9400 + i);
+  EXPECT_EQ(findings(), (Checks{"not_administrator", "one_machine"}));
 }
 
 TEST_F(Doctor, AWarningKeepsItsCodeAndRemedy) {
