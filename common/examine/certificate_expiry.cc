@@ -52,13 +52,16 @@ std::string end_and_holders(int64_t end_ns, const Sharers& sharers, WallTime now
 
 Warning renewal_warning(const Sharers& sharers, uint64_t warn_before_ms, WallTime now) {
   const CertificateUse& use = *sharers.first;
+  // Commands read an administrator's certificate on the machine with the authority. The others go to other machines.
+  const bool for_commands = use.role == to_string(PeerRole::kAdmin);
   Warning warning = make_warning(
       WarningCode::kCertificateExpiring,
       fmt::format("the {} certificate {}{}", use.role, use.name.empty() ? "" : "'" + use.name + "' ",
                   end_and_holders(use.expires, sharers, now)),
-      fmt::format("run 'cairn cluster issue CA_DIRECTORY --role {} --name {} --force' and replace the files; "
-                  "no restart is needed",
-                  use.role, use.name.empty() ? "NAME" : use.name));
+      fmt::format("run 'cairn cluster issue CA_DIRECTORY --role {} --name {} --force{}", use.role,
+                  use.name.empty() ? "NAME" : use.name,
+                  for_commands ? " --out ~/.config/cairn/tls', or name the directory that has the old files"
+                               : "' and replace the files; no restart is needed"));
   if (use.issued != 0 && use.expires >= now.ns && is_within(use.issued, use.expires, warn_before_ms + 1))
     warning.remedy += ". If its short life is intended, lower master.certificate_warning";
   return warning;

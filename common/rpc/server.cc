@@ -52,7 +52,8 @@ std::string_view certificate_of(Callers callers) {
       return "a client's certificate";
     case Callers::kAdmins:
     case Callers::kGroup:
-      return "an administrator's certificate (cairn cluster issue --role admin)";
+      return "an administrator's certificate (cairn cluster issue CA_DIRECTORY --role admin --name NAME "
+             "--out ~/.config/cairn/tls)";
     case Callers::kChunkservers:
       return "a chunkserver's certificate";
     case Callers::kMasters:

@@ -63,8 +63,8 @@ Task<int> revoke_name(RealWorld& world, std::vector<Address> masters, std::strin
   // There is no list of issued certificates, so a mistyped name looks like that of a machine that is switched off.
   if (revoked->sessions == 0)
     print_line(
-        "{} no mount was connected as '{}'. If you expected one, check the spelling: it is the NAME of "
-        "'cairn cluster issue --name NAME'",
+        "{} no mount was connected as '{}'. If you expected one, check the spelling: it is the --name of its "
+        "certificate or token",
         in_colour("note:", Colour::kWarning), name);
   std::fflush(stdout);
   if (const Duration ahead(asked.ns - revoked->before.ns); ahead > kClockAheadMax) {

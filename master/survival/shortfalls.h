@@ -9,8 +9,8 @@
 namespace cairn {
 
 inline constexpr std::string_view kTooFewDomains =
-    "parts need three such domains on three machines; add one, or keep the files in copies ('cairn goal set --cold "
-    "none')";
+    "parts need three such domains on three machines; add one, or keep the files in copies ('cairn goal set -r "
+    "DIRECTORY --cold none')";
 
 // The kinds of loss about which the manual promises something in this layout.
 std::vector<size_t> promised_kinds(const SurvivalFacts& facts);

@@ -4,7 +4,7 @@ cairn_script_test(NAME mount_words_test SCRIPT mount_words_test.py LABELS asan N
 
 # These compare the programs' texts with the manual. They start hundreds of processes, which is slow with a sanitizer.
 cairn_script_test(NAME documented_commands_test SCRIPT documented_commands_test.py
-  NEEDS cairn cairn-master cairn-chunkserver READS README.md docs)
+  NEEDS cairn cairn-master cairn-chunkserver READS README.md chunkserver common docs fs master)
 cairn_script_test(NAME certificate_table_test SCRIPT certificate_table_test.py
   NEEDS cairn READS deploy/config docs/security.md)
 cairn_script_test(NAME usage_test SCRIPT usage_test.py NEEDS cairn cairn-master cairn-chunkserver

@@ -251,6 +251,12 @@ TEST_F(DoctorCertificates, TheSettingIsNamedForAShortLivedCertificate) {
   EXPECT_FALSE(diagnosis_.findings.at(1).remedy.contains("master.certificate_warning"));
 }
 
+TEST_F(DoctorCertificates, AnAdministratorsCertificateIsRenewedWhereCommandsFindIt) {
+  use("this command", "me", 5).role = "admin";
+  ASSERT_EQ(findings(), Checks{"expiry!"});
+  EXPECT_TRUE(diagnosis_.findings[0].remedy.contains("--role admin --name me --force --out ~/.config/cairn/tls'"));
+}
+
 TEST_F(DoctorCertificates, FilesOfOtherClustersAreIgnored) {
   seen_.stored_certificates = {{.path = "/c.crt", .term = {.identity = {.cluster = ClusterId(2)}, .expires = {kDay}}}};
   EXPECT_EQ(findings(), Checks{});
