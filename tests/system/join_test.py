@@ -135,6 +135,22 @@ def the_index_of_a_hard_disk_goes_to_flash(c):
     s3.run("test -e /ssd/cairn-index/*/kv/CURRENT && test ! -e /disk1/cairn/kv")
 
 
+def a_chunkserver_is_not_up_at_its_former_address(c):
+    s3, own = c.hosts["s3"], ADDRESSES["s3"]
+    s3.run(f"systemctl stop cairn-chunkserver; sed -i 's/{own}:/10.0.0.99:/' /etc/cairn/chunkserver.toml")
+    status, output = s3.attempt("cairn join --force /root/token")
+    assert status == 1 and "cannot reach it at 10.0.0.99:9410" in output and "--address" in output, output
+    assert f"{own}:9410 is up" in s3.run(f"systemctl stop cairn-chunkserver; cairn join --force --address {own} /root/token")
+
+
+def a_master_that_has_lost_its_directory_joins_again(c):
+    desk, m2 = c.hosts["desk"], c.hosts["m2"]
+    running = m2.attempt("rm /var/lib/cairn/master/identity; cairn join /root/token")
+    assert running[0] == 1 and "systemctl stop cairn-master" in running[1], running
+    assert "is up" in m2.run("systemctl stop cairn-master; rm -r /var/lib/cairn/master; cairn join /root/token")
+    wait_for("three voters", lambda: (group := desk.attempt("cairn master status --json"))[0] == 0 and group[1].count('"voter"') == 3)
+
+
 def a_reinstalled_machine_keeps_its_disks(c):
     s2 = c.hosts["s2"]
     s2.write("/root/token", token(c.hosts["desk"], "chunkserver"))
@@ -174,7 +190,8 @@ def main():
     try:
         for step in (one_command_a_machine, the_same_join_changes_nothing, a_mountpoint_may_have_any_name,
                      a_token_file_may_follow_the_disks_and_come_from_windows, a_missing_package_is_named, wrong_words_are_refused,
-                     data_in_hidden_places_is_refused_by_both, the_index_of_a_hard_disk_goes_to_flash, a_reinstalled_machine_keeps_its_disks,
+                     data_in_hidden_places_is_refused_by_both, the_index_of_a_hard_disk_goes_to_flash,
+                     a_chunkserver_is_not_up_at_its_former_address, a_master_that_has_lost_its_directory_joins_again, a_reinstalled_machine_keeps_its_disks,
                      without_a_disk_the_directory_is_named, one_machine_with_a_host_name_is_a_cluster):
             step(cluster)
             print(f"ok      {step.__name__}", flush=True)

@@ -181,6 +181,11 @@ Task<Result<void>> wait_healthy(RealWorld& world, Address address) {
   }
 }
 
+Task<Result<void>> connect_to(RealWorld& world, Address address) {
+  const auto stream = co_await world.plain_transport().connect(std::move(address), world.clock().now() + kAskLimit);
+  co_return stream ? Result<void>() : stream.error();
+}
+
 // Uses the certificate that was just installed; commands would use one of an administrator or a client.
 template <class Request>
 Task<Result<void>> ask_as_master(RealWorld& world, std::vector<Address> masters, Request request, Duration limit,
@@ -282,6 +287,7 @@ class Join {
   static Result<ConfigFile> load_config(const std::string& role);
   Result<WantedChunkserver> wanted_chunkserver(const ConfigFile& config) const;
   Result<void> make_directory(const std::string& folder) const;
+  Result<std::string> chunkserver_outcome(const std::string& address) const;
   Result<bool> must_create_cluster(const Address& own, const std::vector<Address>& others, bool had_data) const;
   Result<void> install_certificate();
   Result<void> save(const ConfigFile& config);
@@ -361,6 +367,20 @@ Result<void> Join::make_directory(const std::string& folder) const {
   return {};
 }
 
+// The chunkserver is healthy even if its machine has another address by now. Behind NAT, the right address may not
+// answer from here either, so --address overrules this check.
+Result<std::string> Join::chunkserver_outcome(const std::string& address) const {
+  const Result<Address> parsed = parse_address(address);
+  if (!parsed || run_on_loop(connect_to, *parsed)) return "the chunkserver " + address + " is up";
+  const std::string silent = "the chunkserver runs, but this machine cannot reach it at " + address;
+  if (!options_.address.empty()) return silent + "; 'cairn status' shows whether the masters can";
+  return Error(
+      ErrorCode::kUnavailable,
+      silent +
+          ". If the machine's address has changed, run 'systemctl stop cairn-chunkserver', and repeat 'cairn "
+          "join' with --force --address NEW_ADDRESS. If it is right, as behind NAT, confirm it with --address");
+}
+
 Result<std::string> Join::as_chunkserver() {
   Result<ConfigFile> config = load_config("chunkserver");
   if (!config) return config.error();
@@ -390,7 +410,7 @@ Result<std::string> Join::as_chunkserver() {
   const Result<Address> http = parse_address(config->text("chunkserver.http"));
   if (done && http) done = run_on_loop(wait_healthy, *http);
   if (!done) return done.error();
-  return "the chunkserver " + configured_address(*config, "chunkserver") + " is up";
+  return chunkserver_outcome(configured_address(*config, "chunkserver"));
 }
 
 // For a master without data. Its unit is enabled or runs only if it `had_data`, because that is the last step of a
@@ -442,6 +462,10 @@ Result<std::string> Join::as_master() {
   const bool prepared = master_is_prepared(*config);
   if (!prepared) done = check_disk_is_mounted(config->text("master.folder"));
   if (!done) return done.error();
+  if (!prepared && unit.active()) {
+    return Error(ErrorCode::kBusy, "the master runs, but has no data in " + config->text("master.folder") +
+                                       ": run 'systemctl stop cairn-master', and join again");
+  }
   const bool had_data = unit.enabled() || unit.has_process();
   const Result<bool> creates = prepared ? Result<bool>(false) : must_create_cluster(*own, others, had_data);
   if (!creates) return creates.error();
@@ -460,8 +484,9 @@ Result<std::string> Join::as_master() {
     changed_ = true;
     report_.step("adding it to the other masters");
     others.push_back(*own);
-    done = run_on_loop(ask_as_master<AddMasterRequest>, others, AddMasterRequest{.address = address}, kGroupLimit,
-                       std::chrono::seconds(30));
+    // After the loss of its directory, the group still lists this master under its former id.
+    const AddMasterRequest request{.address = address, .replace = true};
+    done = run_on_loop(ask_as_master<AddMasterRequest>, others, request, kGroupLimit, std::chrono::seconds(30));
     if (!done) return done.error();
   }
   return "the master " + address + " is up" + (*creates ? ": it created a new cluster" : "");
