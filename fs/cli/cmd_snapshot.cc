@@ -12,12 +12,14 @@
 #include "common/base/shell_word.h"
 #include "fs/admin/json/trees_json.h"
 #include "fs/admin/mirror/mirror_commands.h"
+#include "fs/admin/trees/snapshot_locks.h"
 #include "fs/admin/trees/snapshot_restore.h"
 #include "fs/admin/trees/snapshots.h"
 #include "fs/cli/cmd_snapshot_locks.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
+#include "fs/cli/time_options.h"
 #include "fs/cli/typed_values.h"
 
 namespace cairn {
@@ -48,7 +50,9 @@ Result<void> take_snapshot(const SnapshotArguments& arguments) {
   if (!directory) return directory.error();
   Result<std::string> name = create_snapshot(*directory, arguments.name, arguments.lock_ms);
   if (!name) return name.error();
-  print_line("{}", path_of_snapshot(arguments.path, *name));
+  const std::string path = path_of_snapshot(arguments.path, *name);
+  print_line("{}", path);
+  if (arguments.lock_ms != 0) report_lock(path, lock_left_ms(*directory, *name));
   return {};
 }
 
@@ -235,6 +239,7 @@ Result<void> schedule_snapshots(const SnapshotArguments& arguments) {
   Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
   if (!directory) return directory.error();
   Result<Schedule> schedule = change_schedule(*directory, arguments.schedule);
+  if (schedule && arguments.schedule.lock_ms) report_locking_rule(arguments.path, schedule->lock_ms);
   if (!schedule) return schedule.error();
   const TreeInfoReply info = directory->settings().value_or(TreeInfoReply());
   const OuterSnapshots outer = find_outer_snapshots(*directory, arguments.path, info);

@@ -4,7 +4,6 @@
 #include <string>
 
 #include "fs/cli/commands.h"
-#include "fs/cli/time_options.h"
 
 namespace cairn {
 

@@ -1,6 +1,5 @@
 // cairn trash set|limit|get|list|restore|empty: removed files that the masters keep for a while (docs/trash.md).
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <fmt/core.h>
 #include <map>
@@ -19,6 +18,7 @@
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
+#include "fs/cli/time_options.h"
 #include "fs/cli/typed_values.h"
 
 namespace cairn {
@@ -237,15 +237,12 @@ Result<void> trash_empty(const TrashArguments& arguments) {
 }
 
 void add_trash_filter(CLI::App& command, TrashFilter& filter) {
-  const auto parse_time = [](const std::string& text) {
-    const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
-    return parse_typed_time_ns(text, now.count());
-  };
   command.add_option("path", filter.paths, "Only these files and directories (default: everything)");
   command.add_option("--id", filter.ids, "Only the entry with this id; may be repeated")->allow_extra_args(false);
-  add_typed_option(command, "--since", filter.since_ns, parse_time, "TIME",
+  add_typed_option(command, "--since", filter.since_ns, parse_past_time_ns, "TIME",
                    "Only entries removed since then: an age (2h) or a time ('2026-12-25 18:00')");
-  add_typed_option(command, "--before", filter.before_ns, parse_time, "TIME", "Only entries removed before then");
+  add_typed_option(command, "--before", filter.before_ns, parse_past_time_ns, "TIME",
+                   "Only entries removed before then");
 }
 
 }  // namespace

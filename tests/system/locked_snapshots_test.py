@@ -1,11 +1,15 @@
 """Locked snapshots with real certificates: an attack and the manual's steps after it, mirrors, and a recovery."""
 
 import errno
+import json
 import os
+import re
 import shutil
+import subprocess
 import time
+from datetime import datetime
 
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_for
 from support.dumps import import_into, metadata
 from support.guests import Guests
 from support.mirrors import pull_once, second_site, serving
@@ -33,8 +37,8 @@ def the_manual_brings_a_tree_back_after_an_attack(cluster):
     write(f"{mnt}/home/large", os.urandom(3 * MIB))
     expected = describe(f"{mnt}/home")
     cairn("snapshot", "create", f"{mnt}/home", "good", "--lock", "1d")
-    time.sleep(1.1)  # --since has whole seconds
-    attack = time.strftime("%Y-%m-%d %H:%M:%S")
+    time.sleep(1.1)  # the next time has whole seconds
+    attack = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
 
     guests = Guests(cluster)
     home = guests.mount("laptop") + "/home"
@@ -76,6 +80,29 @@ def the_owner_of_a_local_cluster_can_end_a_lock(cluster):
     cairn("snapshot", "delete", f"{mnt}/db", "trial")
 
 
+def commands_show_how_they_understand_times(cluster):
+    def output_of(*words):
+        done = subprocess.run([CAIRN, *words], capture_output=True, text=True, check=True, env={**os.environ, "TZ": "EAST-5"})
+        return done.stdout, done.stderr
+
+    def check_lock(minutes, *words):
+        began = int(time.time())
+        output, errors = output_of("snapshot", *words)
+        end = datetime.fromisoformat(re.search(r"until (.*)", errors)[1] + "+05:00").timestamp()
+        assert began - PATIENCE <= end - minutes * 60 <= time.time() + PATIENCE, errors
+        return output
+
+    mnt, = start(cluster)
+    db = make_directory(f"{mnt}/db")
+    path, = check_lock(36, "create", db, "--lock", "36m").splitlines()
+    assert "locked until" in check_lock(72, "lock", path, "72m")
+    assert json.loads(check_lock(48, "schedule", db, "--every", "1d", "--keep", "7d", "--lock", "48m", "--json"))
+    for command in (("snapshot", "unlock", db), ("trash", "list", db)):
+        assert "is in the future" in output_of(*command, "--since", "2199-01-01T00:00:00.5+01:00")[1]
+    assert output_of("snapshot", "unlock", db, "--since", os.path.basename(path))[1] == ""
+    assert path.removeprefix(mnt) not in locks(cluster)
+
+
 def an_ended_schedule_is_a_warning(cluster):
     mnt, = start(cluster)
     os.mkdir(f"{mnt}/home")
@@ -96,7 +123,7 @@ def a_mirror_locks_what_it_receives(cluster):
         os.mkdir(f"{other}/db")
         refused("needs --keep", "mirror", "pull", f"{other}/db", *serving(f"{mnt}/db"), "--once", "--lock", "1d")
         os.rmdir(make_directory(f"{other}/db/still-writable"))
-        pull_once(f"{other}/db", f"{mnt}/db", "--keep", "1h", "--lock", "1d")
+        assert "locked at most until" in pull_once(f"{other}/db", f"{mnt}/db", "--keep", "1h", "--lock", "1d")
         first, = snapshot_names(f"{other}/db")
         shutil.rmtree(f"{mnt}/db", ignore_errors=True)
         pull_once(f"{other}/db", f"{mnt}/db", "--keep", "1s")
@@ -121,4 +148,4 @@ def locks_outlast_a_recovery_from_a_dump(cluster):
 
 if __name__ == "__main__":
     main([the_manual_brings_a_tree_back_after_an_attack, the_owner_of_a_local_cluster_can_end_a_lock, an_ended_schedule_is_a_warning,
-          a_mirror_locks_what_it_receives, locks_outlast_a_recovery_from_a_dump])
+          a_mirror_locks_what_it_receives, locks_outlast_a_recovery_from_a_dump, commands_show_how_they_understand_times])
