@@ -64,7 +64,12 @@ Task<Result<MutationReply>> MetaMutations::apply(MutateRequest request, TimePoin
     read = co_await core_.read(std::move(ask));
   }
   if (!read) co_return read.error();
+  const bool sets_goal = std::holds_alternative<SetGoalOp>(request.op);
   Result<MutationReply> reply = co_await propose(std::move(request), deadline);
+  if (sets_goal && reply.failed_with(ErrorCode::kPermission)) {
+    const Error explained = co_await trees_.locks().explain_kept_goal(what.inodes[0].inode, reply.error());
+    co_return explained;
+  }
   if (reply) kept_.recalls.invalidate(session, std::move(*read));
   if (!reply) trees_.refused(reply.error());
   if (reply && what.about_trees) co_await trees_.applied(directory_of(what), reply->repeated);

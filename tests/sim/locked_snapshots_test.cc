@@ -344,6 +344,18 @@ TEST_F(LockedSnapshots, ALaterLockKeepsTheGoalOfItsTime) {
   EXPECT_TRUE(intruder_.mutate(SetGoalOp{.inode = file, .goal = 3}).failed_with(ErrorCode::kPermission));
 }
 
+TEST_F(LockedSnapshots, ARefusedGoalSaysWhetherWaitingHelps) {
+  const SetGoalOp lower{.inode = write_as_intruder(true).inode, .goal = 2};
+  ASSERT_TRUE(change(SnapshotOp{.name = "s", .lock_ms = kLockHourMs}));
+  ASSERT_TRUE(change(SnapshotOp{.name = "t", .lock_ms = 20 * kLockHourMs}));
+  intruder_.wait(1s);
+  std::string refusal = intruder_.mutate(lower).error().context;
+  EXPECT_TRUE(refusal.ends_with("The last lock on the file ends in 19 hours")) << refusal;
+  ASSERT_TRUE(change(SetTreeOp{.schedule = Schedule{.every_ms = kLockHourMs, .lock_ms = kLockHourMs}}));
+  refusal = intruder_.mutate(lower).error().context;
+  EXPECT_TRUE(refusal.contains("Waiting does not help") && refusal.contains("--lock 0")) << refusal;
+}
+
 TEST_F(LockedSnapshots, AMoreFrequentScheduleIsNoWarning) {
   ASSERT_TRUE(change(SetTreeOp{.schedule = Schedule{.every_ms = 60'000, .lock_ms = kLockHourMs}}));
   cluster_.simulator().run_for(61s);

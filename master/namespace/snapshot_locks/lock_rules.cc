@@ -83,13 +83,13 @@ bool is_as_safe(const Transaction& tx, Goal goal, Goal cold_goal, const InodeRec
   });
 }
 
+}  // namespace
+
 bool contains_epoch(const Spans& spans, const SnapshotRecord& snapshot) {
   return std::ranges::any_of(spans, [&snapshot](const Span& span) {
     return (!span.root || span.root == snapshot.root) && snapshot.epoch >= span.first && snapshot.epoch <= span.last;
   });
 }
-
-}  // namespace
 
 std::vector<KeepRule> LockPolicy::locks() const {
   if (lock_ms == 0) return {};

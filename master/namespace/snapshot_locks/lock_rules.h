@@ -55,6 +55,9 @@ void lock_by_policy(Transaction& tx, uint64_t epoch, const LockPolicy& policy, s
 // Never shortens a lock. kNoSpace at a limit.
 Result<void> lock_by_hand(Transaction& tx, uint64_t epoch, uint64_t lock_ms);
 
+// Whether the snapshot is one of those that the spans stand for.
+bool contains_epoch(const Spans& spans, const SnapshotRecord& snapshot);
+
 // kPermission, with the time that is left.
 Result<void> check_unlocked(const Transaction& tx, const SnapshotRecord& snapshot);
 // kPermission if the new goals survive fewer losses than the present ones, and than those of the file in a locked

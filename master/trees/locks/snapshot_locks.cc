@@ -9,8 +9,12 @@
 
 #include "common/base/log.h"
 #include "common/base/quantity.h"
+#include "common/namespace/keep_rules.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/snapshot_locks/lock_rules.h"
+#include "master/namespace/trees/history.h"
+#include "master/namespace/trees/name_places.h"
 #include "master/namespace/trees/tree_reads.h"
 #include "master/namespace/trees/tree_settings.h"
 
@@ -96,6 +100,38 @@ Result<Unlocking> find_locks_since(const RecordReader& records, const std::strin
   return Error(ErrorCode::kNotFound, "the cluster has no snapshots in " + top + ": see 'cairn snapshot list --locked'");
 }
 
+// Whether a schedule or a mirror above the file locks new snapshots. Schedules within a mirror rest.
+bool gets_new_locks(const RecordReader& records, const InodeRecord& file, uint64_t lock_max_ms) {
+  bool found = false;
+  const Parents parents = parents_of(file);
+  for (const InodeId parent : parents.directories) {
+    records.each_above(parent, [&](InodeId directory) {
+      const TreeRecord* tree = records.trees.find(directory);
+      if (tree != nullptr && lock_policy(*tree, lock_max_ms).lock_ms > 0)
+        found = found || tree->mirror || !mirror_above(records, directory);
+      return !found;
+    });
+  }
+  return found;
+}
+
+// Names no directory, because the caller's exports may hide it. Empty if no lock is left.
+std::string kept_goal_advice(const RecordReader& records, const InodeRecord& file, uint64_t now_ms,
+                             uint64_t lock_max_ms) {
+  const Spans spans = snapshots_with(records, file);
+  uint64_t left_ms = 0;
+  records.snapshots.each([&](uint64_t, const SnapshotRecord& snapshot) {
+    if (contains_epoch(spans, snapshot)) left_ms = std::max(left_ms, snapshot.lock.left_ms(now_ms));
+  });
+  if (left_ms == 0) return {};
+  const std::string left = lock_time_words(left_ms);
+  if (!gets_new_locks(records, file, lock_max_ms)) return ". The last lock on the file ends in " + left;
+  return ". Waiting does not help, because new snapshots keep locking the file. You can set the goal for new files, on "
+         "their directory. For this file, give the schedule or mirror --lock 0, which leaves new snapshots "
+         "unprotected, and wait " +
+         left + " for the last lock";
+}
+
 // Removes and returns as many of the last items as fit into a command.
 template <class T>
 std::vector<T> take_for_command(std::vector<T>& left) {
@@ -148,6 +184,18 @@ bool SnapshotLocks::has_old_server() const {
     return std::ranges::any_of(std::array{" 0.1.", " 0.2.", " 0.3.", " 0.4.", " 0.5."},
                                [program](const char* version) { return program.contains(version); });
   });
+}
+
+Task<Error> SnapshotLocks::explain_kept_goal(InodeId file, Error refusal) {
+  auto ask = [file, now_ms = core_.log_time_ms(), max_ms = max_ms_](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [&](const RecordReader& records) -> Result<std::string> {
+      const std::optional<InodeRecord> inode = records.inode(file);
+      return inode ? kept_goal_advice(records, *inode, now_ms, max_ms) : std::string();
+    });
+  };
+  const Result<std::string> advice = co_await core_.read(std::move(ask));
+  if (advice) refusal.context += *advice;
+  co_return refusal;
 }
 
 Task<Result<LockedSnapshotsReply>> SnapshotLocks::list(LockedSnapshotsRequest request) {

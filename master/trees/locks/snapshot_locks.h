@@ -30,6 +30,10 @@ class SnapshotLocks {
   // kPermission if a lock holds, and the caller has an administrator's certificate. `doing` is the message's subject.
   Result<void> check_may_endanger(const RpcConnection& caller, std::string_view doing) const;
 
+  // Adds to the refusal of check_goals_kept() when the goal can change. The state machine cannot add that: its replies
+  // are stored, and must be equal on masters of all versions.
+  Task<Error> explain_kept_goal(InodeId file, Error refusal);
+
   Task<Result<LockedSnapshotsReply>> list(LockedSnapshotsRequest request);
   Task<Result<UnlockSnapshotsReply>> unlock(UnlockSnapshotsRequest request);
 
