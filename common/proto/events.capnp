@@ -6,8 +6,8 @@ $Cxx.namespace("cairn::wire");
 
 struct ClusterEvent {
   timeNs @0 :Int64;               # by the clock of the master that led then
-  kind @1 :Text;                  # "election", "joined", "left", "returned", "restarted", "unstable" or "action"
-  server @2 :UInt64;              # id of the master or chunkserver; 0 for an action
+  kind @1 :Text;                  # "election", "joined", "left", "returned", "restarted", "unstable", "action" or "space"
+  server @2 :UInt64;              # id of the master or chunkserver; 0 for "action" and "space"
   text @3 :Data;                  # a sentence for people
 }
 

@@ -13,6 +13,7 @@ constexpr size_t kWarningsPerCodeMax = 50;
 constexpr std::string_view kAttention = "warning";
 constexpr std::string_view kCritical = "critical";
 
+// A remedy begins with the harmless steps. If a step destroys data, the remedy or the text says what it gains.
 constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kNoAccess, "no_access", kAttention,
      "run the command as a user who can read a valid certificate of this cluster"},
@@ -30,13 +31,14 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kMasterDiskFull, "master_disk_full", kCritical, "free space on that disk, or enlarge it"},
     {WarningCode::kMetadataDamaged, "metadata_damaged", kCritical, "see recovery.md"},
     {WarningCode::kMetadataRestored, "metadata_restored", kAttention,
-     "'cairn metadata differences' lists them, 'cairn metadata accept' deletes them"},
+     "'cairn metadata differences' lists them; when you no longer need them, 'cairn metadata accept' deletes them for "
+     "good, which frees their space and ends this warning"},
     {WarningCode::kRestoreWaiting, "restore_waiting", kCritical, "start all chunkservers"},
     {WarningCode::kBackupFailing, "backup_failing", kAttention,
      "check the leader's log, and meanwhile use 'cairn metadata dump'"},
     {WarningCode::kChunkserverDown, "chunkserver_down", kAttention, "check its machine and log, and start it"},
     {WarningCode::kChunkserversDownTogether, "chunkservers_down_together", kAttention,
-     "if they are lost for good: cairn server drain ID..."},
+     "start them; if they are lost for good: cairn server drain ID..."},
     {WarningCode::kChunkserverUnreachable, "chunkserver_unreachable", kAttention,
      "check its firewall and chunkserver.advertise"},
     {WarningCode::kLeaderCutOff, "leader_cut_off", kCritical,
@@ -48,7 +50,8 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kTooFewChunkservers, "too_few_chunkservers", kAttention, "start or add chunkservers"},
     {WarningCode::kNoSpareChunkserver, "no_spare_chunkserver", kAttention, "start or add chunkservers"},
     {WarningCode::kCannotWrite, "cannot_write", kCritical, "start or add chunkservers"},
-    {WarningCode::kInodesExhausted, "inodes_exhausted", kCritical, "delete files, or raise limits.inodes"},
+    {WarningCode::kInodesExhausted, "inodes_exhausted", kCritical,
+     "raise limits.inodes, or delete files; those in the trash still count"},
     {WarningCode::kDiskFailed, "disk_failed", kAttention,
      "remove the cause and restart the chunkserver, or replace the disk if it is broken"},
     {WarningCode::kDiskFailing, "disk_failing", kAttention,
@@ -56,11 +59,17 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kDiskShared, "disk_shared", kAttention,
      "check that all its disks are mounted, or drain and remove all but one of these directories"},
     {WarningCode::kChunkserverNearlyFull, "chunkserver_nearly_full", kAttention,
-     "delete files, or add chunkservers or disks"},
-    {WarningCode::kChunkserverFull, "chunkserver_full", kAttention, "delete files, or add chunkservers or disks"},
-    {WarningCode::kNoSpaceForGoal, "no_space_for_goal", kAttention, "delete files, or add chunkservers or disks"},
+     "add chunkservers or disks, or delete files"},
+    {WarningCode::kChunkserverFull, "chunkserver_full", kAttention, "add chunkservers or disks, or delete files"},
+    {WarningCode::kNoSpaceForGoal, "no_space_for_goal", kAttention, "add chunkservers or disks, or delete files"},
     {WarningCode::kFullSoon, "full_soon", kAttention, "add chunkservers or disks, or delete files"},
-    {WarningCode::kSnapshotsKeepSpace, "snapshots_keep_space", kAttention, "delete the oldest snapshots"},
+    {WarningCode::kTrashKeepsSpace, "trash_keeps_space", kAttention,
+     "add chunkservers or disks, or check 'cairn trash list MOUNTPOINT', and delete these files for good with 'cairn "
+     "trash empty MOUNTPOINT'. That frees their space, except for data that snapshots or clones share"},
+    {WarningCode::kTrashPurgedEarly, "trash_purged_early", kAttention,
+     "add chunkservers or disks, and restore the files that you need from the trash soon"},
+    {WarningCode::kSnapshotsKeepSpace, "snapshots_keep_space", kAttention,
+     "add chunkservers or disks, or delete the oldest snapshots"},
     {WarningCode::kChunksLost, "chunks_lost", kCritical,
      "first try to bring back the failed disks (recovery.md); 'cairn fsck' names the files"},
     {WarningCode::kChunksUnreadable, "chunks_unreadable", kCritical, "start the chunkservers that are down"},
@@ -75,8 +84,8 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kLockingWeakened, "locking_weakened", kAttention,
      "'cairn events' names the certificate that has changed it; if that was an intruder, see locked-snapshots.md"},
     {WarningCode::kLocksKeepSpace, "locks_keep_space", kAttention,
-     "delete unlocked snapshots first; then add disks, or end locks with 'cairn snapshot unlock' as root on a master's "
-     "machine"},
+     "add chunkservers or disks, or free the space of the trash and of unlocked snapshots. Only then end locks, with "
+     "'cairn snapshot unlock' as root on a master's machine"},
     {WarningCode::kQuotaSoftLimit, "quota_soft_limit", kAttention, "see 'cairn quota list'"},
     {WarningCode::kMirrorTrouble, "mirror_trouble", kAttention, "see 'cairn mirror status'"},
     {WarningCode::kMirrorsUnknown, "mirrors_unknown", kAttention, "check the leader's disk and log"},

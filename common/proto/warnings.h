@@ -44,6 +44,8 @@ enum class WarningCode : uint8_t {
   kChunkserverFull,
   kNoSpaceForGoal,
   kFullSoon,
+  kTrashKeepsSpace,
+  kTrashPurgedEarly,
   kSnapshotsKeepSpace,
   kChunksLost,
   kChunksUnreadable,

@@ -176,8 +176,10 @@ void Overview::add_down_servers(std::vector<Warning>& out) const {
     out.push_back(make_warning(
         WarningCode::kChunkserverDown,
         "chunkserver " + server.address + " has been down for " + std::to_string(server.silent_ms / 1000) + " s",
-        room_.servers.gone(server.server) ? "if it is lost for good: cairn server remove " + to_string(server.server)
-                                          : ""));
+        room_.servers.gone(server.server)
+            ? "check its machine and log, and start it; if it is lost for good: cairn server remove " +
+                  to_string(server.server)
+            : ""));
   }
   if (size_t fallen = room_.servers.view().fallen_together(); fallen > 0) {
     out.push_back(make_warning(
@@ -216,7 +218,7 @@ void Overview::add_obstacles_to_writing(std::vector<Warning>& out) const {
     out.push_back(make_warning(WarningCode::kCannotWrite,
                                "new data of files with min_copies " + std::to_string(unmet) +
                                    " cannot be written: too few chunkservers accept new chunks",
-                               "start or add chunkservers, free space, or end a drain or a maintenance"));
+                               "start or add chunkservers, end a drain or a maintenance, or free space"));
   }
 }
 

@@ -1,4 +1,5 @@
-// Events records elections, servers that leave or return, and administrators' actions, and answers `cairn events`.
+// Events records elections, servers that leave or return, administrators' actions, and data that a full cluster
+// deletes. It answers `cairn events`.
 //
 // Loop thread only. Lives for one term.
 #pragma once
@@ -30,6 +31,8 @@ class Events {
   Task<void> record_action(std::string text);
   // Records a transfer of the leadership that is about to begin.
   Task<void> record_transfer(std::string text);
+  // The event is stored within a second.
+  void record_lack_of_space(std::string text);
 
  private:
   Task<Result<EventsReply>> list(EventsRequest request, RpcRequest rpc);

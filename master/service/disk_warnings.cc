@@ -38,7 +38,7 @@ void add_full(std::vector<Warning>& out, const std::vector<const ServerStatus*>&
   if (full.size() == 1) {
     out.push_back(make_warning(WarningCode::kChunkserverFull,
                                "chunkserver " + full.front()->address + " is full and gets no new chunks",
-                               "delete files, or add a disk to it"));
+                               "add a disk to it, or delete files"));
   } else if (!full.empty()) {
     out.push_back(make_warning(WarningCode::kChunkserverFull,
                                fmt::format("{} of {} chunkservers are full and get no new chunks, for example {}",
@@ -136,7 +136,7 @@ std::vector<Warning> disk_warnings(const std::vector<ServerStatus>& servers, Goa
     out.push_back(make_warning(WarningCode::kCannotWrite,
                                fmt::format("NEW DATA CANNOT BE WRITTEN: {} chunkservers have free space, {} are needed",
                                            with_room, min_copies),
-                               "delete files, or add chunkservers or disks"));
+                               "add chunkservers or disks, or delete files"));
   } else if (alive >= min_copies && takers < min_copies) {
     out.push_back(make_warning(
         WarningCode::kCannotWrite,

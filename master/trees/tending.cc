@@ -15,6 +15,7 @@ namespace {
 // it and to report the free space.
 constexpr uint64_t kPurgedMinBytes = 3 * kChunkSizeBytes;
 constexpr Duration kPurgePause = std::chrono::seconds(4);
+constexpr Duration kPurgeReportedFor = std::chrono::hours(1);
 constexpr Duration kRecallDeletedPause = std::chrono::seconds(1);  // it goes through all leases
 }  // namespace
 
@@ -29,10 +30,18 @@ uint64_t Tending::trash_to_purge(const TreeCounters& trees) {
     const uint64_t wanted = std::max(kPurgedMinBytes, chunks_.overview().space(1, 1).first / 100);
     trash_goal_bytes_ = bytes - std::min(bytes, wanted);
     log_warning("master.trash_purged_early", "bytes={}", bytes - trash_goal_bytes_);
+    if (now >= next_event_at_) {  // a cluster that stays full must not push all other events out of the list
+      next_event_at_ = now + kPurgeReportedFor;
+      record_event_("writers found no space, so the oldest files in the trash are deleted before their time");
+    }
   }
   if (trash_goal_bytes_ == UINT64_MAX) return 0;
   purged_at_ = now;
   return bytes - trash_goal_bytes_;
+}
+
+bool Tending::has_purged_early() const {
+  return core_.world().clock().now() < purged_at_ + kPurgeReportedFor;
 }
 
 Task<bool> Tending::step() {

@@ -4,6 +4,10 @@
 // Loop thread only.
 #pragma once
 
+#include <functional>
+#include <string>
+#include <utility>
+
 #include "master/chunks/chunks.h"
 #include "master/sessions/sessions.h"
 
@@ -11,11 +15,16 @@ namespace cairn {
 
 class Tending {
  public:
-  Tending(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks)
-      : core_(core), kept_(kept), sessions_(sessions), chunks_(chunks) {}
+  using RecordEvent = std::function<void(std::string text)>;
+
+  // `record_event` is called when the trash is purged early, at most once per hour.
+  Tending(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, RecordEvent record_event)
+      : core_(core), kept_(kept), sessions_(sessions), chunks_(chunks), record_event_(std::move(record_event)) {}
 
   // Does one step. Returns whether there was something to do.
   Task<bool> step();
+  // Within the last hour.
+  bool has_purged_early() const;
 
  private:
   uint64_t trash_to_purge(const TreeCounters& trees);
@@ -25,7 +34,9 @@ class Tending {
   Sessions::Kept& kept_;
   Sessions& sessions_;
   Chunks& chunks_;
-  TimePoint purged_at_{};                   // for a writer without space
+  const RecordEvent record_event_;
+  TimePoint purged_at_ = TimePoint::min();  // for a writer without space
+  TimePoint next_event_at_ = TimePoint::min();
   uint64_t trash_goal_bytes_ = UINT64_MAX;  // purge until the trash has no more than this
   bool recall_deleted_ = true;              // the previous leader may not have finished
   TimePoint recalled_at_{};

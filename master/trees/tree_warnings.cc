@@ -4,9 +4,11 @@
 #include <fmt/core.h>
 #include <functional>
 #include <iterator>
+#include <ranges>
+#include <utility>
 
+#include "common/base/quantity.h"
 #include "common/base/shell_word.h"
-#include "common/base/units.h"
 #include "common/namespace/quota_errors.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "common/proto/warnings.h"
@@ -54,32 +56,55 @@ void warn_of_quotas(const RecordReader& records, std::vector<Warning>& warnings)
                                     fmt::format("{} more soft limits are exceeded", count - kWarningsMax)));
 }
 
-// A version is freed with the oldest snapshot that shows it, so the advice is to begin there. Locked ones are
-// left to lock_warnings().
-void warn_of_space(const RecordReader& records, const TreeSituation& situation, std::vector<Warning>& warnings) {
-  std::multimap<uint64_t, std::pair<InodeId, std::string>, std::greater<>> by_bytes;
+void warn_of_trash(const TreeSituation& situation, std::vector<Warning>& warnings) {
+  if (situation.trash_purged_early) {
+    warnings.push_back(make_warning(WarningCode::kTrashPurgedEarly,
+                                    "within the last hour, writers found no space, so the oldest files in the trash "
+                                    "were deleted before their time"));
+  }
+  if (!situation.is_worth_freeing(situation.trash_bytes)) return;
+  warnings.push_back(make_warning(WarningCode::kTrashKeepsSpace,
+                                  fmt::format("the cluster is nearly full, and the trash keeps about {} per copy",
+                                              human_bytes(situation.trash_bytes))));
+}
+
+// The unlocked snapshots of a directory. Locked ones are left to lock_warnings().
+struct DeletableSnapshots {
+  InodeId directory;
+  const SnapshotRecord* oldest = nullptr;
+  uint64_t bytes = 0;
+};
+
+// A version is freed with the oldest snapshot that shows it, so the advice is to begin there.
+void warn_of_snapshots(const RecordReader& records, const TreeSituation& situation, std::vector<Warning>& warnings) {
+  std::vector<DeletableSnapshots> all;
+  uint64_t total_bytes = 0;
   records.trees.each([&](InodeId directory, const TreeRecord& tree) {
-    uint64_t bytes = 0;
-    std::string oldest;
+    DeletableSnapshots found{.directory = directory};
     for (uint64_t epoch : tree.epochs) {
       const SnapshotRecord* snapshot = records.snapshots.find(epoch % kSnapshotSlots);
       if (!snapshot || snapshot->name.empty()) continue;
       if (snapshot->lock.left_ms(situation.log_time_ms) > 0) continue;
-      if (oldest.empty()) oldest = snapshot->name;
-      bytes += snapshot->kept_bytes;
+      if (!found.oldest) found.oldest = snapshot;
+      found.bytes += snapshot->kept_bytes;
     }
-    if (bytes > 0) by_bytes.insert({bytes, {directory, oldest}});
+    total_bytes += found.bytes;
+    if (found.bytes > 0) all.push_back(found);
   });
-  size_t count = 0;
-  for (const auto& [bytes, tree] : by_bytes) {
-    if (++count > kWarningsMax) break;
-    const std::string path = path_of(records, tree.first);
+  if (!situation.is_worth_freeing(total_bytes)) return;
+  std::ranges::sort(all, std::greater<>(), &DeletableSnapshots::bytes);
+  const char* trash_step = situation.is_worth_freeing(situation.trash_bytes) ? ", or empty the trash" : "";
+  for (const DeletableSnapshots& found : all | std::views::take(kWarningsMax)) {
+    const std::string path = path_of(records, found.directory);
+    const uint64_t gain_bytes = found.oldest->kept_bytes;
     warnings.push_back(make_warning(
         WarningCode::kSnapshotsKeepSpace,
-        fmt::format("the cluster is nearly full, and the snapshots of {} keep up to {} MiB of old data per copy", path,
-                    (bytes + kMiB - 1) / kMiB),
-        fmt::format("delete the oldest first, with 'cairn snapshot delete MOUNTPOINT{} {}'", shell_word(path),
-                    shell_word(tree.second))));
+        fmt::format("the cluster is nearly full, and the snapshots of {} keep up to {} of old data per copy", path,
+                    human_bytes(found.bytes)),
+        fmt::format("add chunkservers or disks{}. Otherwise delete snapshots for good, beginning with the oldest, "
+                    "which alone frees {}: 'cairn snapshot delete MOUNTPOINT{} {}'",
+                    trash_step, gain_bytes == 0 ? "nothing" : "up to " + human_bytes(gain_bytes), shell_word(path),
+                    shell_word(found.oldest->name))));
   }
 }
 
@@ -89,7 +114,8 @@ std::vector<Warning> tree_warnings(const RecordReader& records, const TreeSituat
   std::vector<Warning> warnings;
   warn_of_schedules(records, situation, warnings);
   warn_of_quotas(records, warnings);
-  if (situation.nearly_full) warn_of_space(records, situation, warnings);
+  warn_of_trash(situation, warnings);
+  if (situation.nearly_full) warn_of_snapshots(records, situation, warnings);
   std::ranges::move(lock_warnings(records, situation), std::back_inserter(warnings));
   return warnings;
 }

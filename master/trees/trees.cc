@@ -72,7 +72,8 @@ uint64_t bytes_saved_by_sharing(const CounterRecord& counters, const Census& cen
 }
 }  // namespace
 
-Trees::Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Duration lock_max)
+Trees::Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Duration lock_max,
+             Tending::RecordEvent record_event)
     : core_(core),
       chunks_(chunks),
       orders_(core),
@@ -81,7 +82,7 @@ Trees::Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks&
       locks_(core, lock_max),
       schedules_(core, gate_, readers_, locks_),
       clones_(core, sessions, kept.recalls),
-      tending_(core, kept, sessions, chunks),
+      tending_(core, kept, sessions, chunks, std::move(record_event)),
       work_(core.world().executor()),
       tasks_(core.world().executor(), core.world().clock()) {}
 
@@ -296,6 +297,9 @@ Task<std::vector<Warning>> Trees::warnings() {
   const auto [total, free] = chunks_.overview().space_of_all();
   TreeSituation situation{.now = core_.world().clock().wall().ns,
                           .nearly_full = free < total / kNearlyFullPart,
+                          .free_bytes = free,
+                          .trash_bytes = core_.machine().cluster().default_goal.data_bytes(trees.trash_stored_bytes),
+                          .trash_purged_early = tending_.has_purged_early(),
                           .failures = {},
                           .log_time_ms = core_.log_time_ms(),
                           .lock_max_ms = locks_.max_ms(),

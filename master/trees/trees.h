@@ -24,7 +24,8 @@ namespace cairn {
 class Trees {
  public:
   // `lock_max`: as for SnapshotLocks.
-  Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Duration lock_max);
+  Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Duration lock_max,
+        Tending::RecordEvent record_event);
   // Call this once, when the term begins.
   void start();
 

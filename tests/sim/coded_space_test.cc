@@ -1,4 +1,7 @@
 // Cold files in a cluster that has no space for their copies.
+#include <gmock/gmock.h>
+
+#include "common/proto/warnings.h"
 #include "master/trees/tree_warnings.h"
 #include "tests/sim/coded_fixture.h"
 
@@ -48,8 +51,8 @@ class CodedSpace : public CodedTest {
       fill_disk(server, free_bytes);
     pass(1min);
   }
-  void take_snapshot() {
-    const MetaOp snapshot = SnapshotOp{.name = "s"};
+  void take_snapshot(const std::string& name = "s") {
+    const MetaOp snapshot = SnapshotOp{.name = name};
     ASSERT_TRUE(on_mount<MutationReply>([&](FS& fs) { return change_trees(fs, kRootInode, snapshot); }));
   }
   void move_to_trash(const std::string& name) {
@@ -69,7 +72,54 @@ class CodedSpace : public CodedTest {
   uint64_t free_in_df() {
     return on_mount<StatFsReply>([](FS& fs) { return fs.stat_fs(kRootInode); }).value().free_bytes;
   }
+  // Empty if the status has no such warning.
+  std::string warning_of(WarningCode code) {
+    for (const Warning& warning : warnings_of(status())) {
+      if (has_code(warning, code)) return sentence_of(warning);
+    }
+    return {};
+  }
+  ptrdiff_t events_about_space() {
+    return std::ranges::count(user().ask(EventsRequest{}).value().events, "space", &ClusterEvent::kind);
+  }
 };
+
+TEST_F(CodedSpace, TheAdviceNamesTheTrashBeforeSnapshotsAndSaysWhatEachFrees) {
+  using testing::HasSubstr;
+  make("note", 100);
+  take_snapshot();
+  ASSERT_TRUE(write("note", 0, "new"));
+  make("rubbish", 2 * kFileBytes);
+  move_to_trash("rubbish");
+  EXPECT_EQ(warning_of(WarningCode::kTrashKeepsSpace), "");
+  fill_disks(kMiB);
+  EXPECT_THAT(warning_of(WarningCode::kTrashKeepsSpace), HasSubstr("the trash keeps about 12 MiB per copy"));
+  EXPECT_EQ(warning_of(WarningCode::kSnapshotsKeepSpace), "");  // the snapshot keeps next to nothing
+
+  for (size_t server = 0; server < cluster().servers(); ++server)
+    fill_disk(server, kGiB);
+  pass(10s);
+  ASSERT_TRUE(write("f", 0, "new"));
+  fill_disks(kMiB);
+  EXPECT_THAT(warnings(), testing::ContainsRegex("add chunkservers or disks.*'cairn trash empty MOUNTPOINT'.*"
+                                                 "or empty the trash.*alone frees up to 6.0 MiB.*snapshot delete"));
+}
+
+TEST_F(CodedSpace, PurgingTheTrashEarlyIsAnEventAndAWarning) {
+  for (const char* name : {"first", "second"}) {
+    take_snapshot(name);  // so that the write needs space for a copy
+    make(name, 2 * kFileBytes);
+    move_to_trash(name);
+    fill_disks(0);
+    ASSERT_TRUE(write("f", 0, "new"));
+    EXPECT_EQ(machine().counters().trees.trash_entries, 0U);
+    EXPECT_NE(warning_of(WarningCode::kTrashPurgedEarly), "");
+    EXPECT_EQ(events_about_space(), 1);
+    for (size_t server = 0; server < cluster().servers(); ++server)
+      fill_disk(server, kGiB);
+    pass(10s);
+  }
+}
 
 TEST_F(CodedSpace, AWriterWaitsUntilTheTrashIsPurged) {
   ASSERT_NO_FATAL_FAILURE(code_all());
@@ -176,6 +226,8 @@ TEST_F(CodedSpace, TheTrashStaysWhileAServerWithSpaceIsDown) {
   make("new", 100);
   pass(2s);
   EXPECT_EQ(machine().counters().trees.trash_entries, 1U);
+  EXPECT_EQ(warning_of(WarningCode::kTrashPurgedEarly), "");
+  EXPECT_EQ(events_about_space(), 0);
 }
 
 TEST_F(CodedSpace, TheTrashStaysWhileAServerWithSpaceIsInMaintenance) {

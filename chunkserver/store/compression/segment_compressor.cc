@@ -121,7 +121,7 @@ Task<void> SegmentCompressor::rewrite(ValueLog::SegmentPtr segment) {
     co_return;
   }
   if (lacking && postponed_.empty()) {
-    log_warning("store.not_compressed", "path={} error=\"it needs {} MiB more on the disk: delete or move data\"",
+    log_warning("store.not_compressed", "path={} error=\"it needs {} MiB more on the disk: move or delete data\"",
                 quoted(path), (*lacking - std::min(*lacking, room_bytes())) / kMiB + 1);
   }
   Postponed& postponed = postponed_[segment->number];

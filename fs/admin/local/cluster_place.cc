@@ -88,10 +88,10 @@ Result<void> refuse_copy(const ClusterPlace& place) {
   const std::string started = stdfs::read_symlink(place.link, failed).parent_path();
   for (const std::string& other : {place.home, started}) {
     if (other.empty() || !is_twin(other, place.directory)) continue;
-    return Error(ErrorCode::kExists, place.directory + " and " + other +
-                                         " are copies of one local cluster and cannot both be used: delete one, after "
-                                         "'cairn local down --directory " +
-                                         other + "'");
+    return Error(ErrorCode::kExists,
+                 place.directory + " and " + other +
+                     " are copies of one local cluster and cannot both be used: run 'cairn local down --directory " +
+                     other + "', and then rename that directory, or delete one of them");
   }
   return {};
 }

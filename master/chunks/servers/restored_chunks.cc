@@ -199,19 +199,28 @@ void RestoredChunks::add_warnings(std::vector<Warning>& warnings) const {
     if (!changed_in_snapshots_.empty()) text += ", as in inode " + to_string(*changed_in_snapshots_.begin());
   }
   if (const std::string newer = newer_data_text(); !newer.empty()) text += "; " + newer;
+  std::string remedy;
   if (!restore->finished) {
     text += "; file data is available when all chunkservers have reported their chunks";
+    std::string commands;
     for (ServerId server : not_reported()) {
-      text += "; waiting for " + room_.address_of(server).address + " (if it is lost for good: cairn server remove " +
-              to_string(server) + " --force)";
+      const std::string address = room_.address_of(server).address;
+      text += "; waiting for " + address;
+      commands += "; 'cairn server remove " + to_string(server) + " --force' for " + address;
+    }
+    if (!commands.empty()) {
+      remedy =
+          "start all chunkservers. Removing one that is lost for good also ends the wait, but gives up the "
+          "chunks that only it has:" +
+          commands.substr(1);
     }
   } else {
     UnknownTotals sum = unknown_totals();
     text += "; " + std::to_string(sum.chunks) + " chunks (" + std::to_string(sum.bytes) +
             " bytes) on the chunkservers belong to no file, and are kept";
   }
-  warnings.push_back(
-      make_warning(restore->finished ? WarningCode::kMetadataRestored : WarningCode::kRestoreWaiting, std::move(text)));
+  warnings.push_back(make_warning(restore->finished ? WarningCode::kMetadataRestored : WarningCode::kRestoreWaiting,
+                                  std::move(text), std::move(remedy)));
 }
 
 Task<Result<RestoreStatusReply>> RestoredChunks::status(RestoreStatusRequest request) {
