@@ -19,7 +19,7 @@ void print_mirror_warnings(const MirrorPlace& place) {
 
 void print_own_snapshots(const std::string& path, const mirror::Demotion& demotion) {
   for (const std::string& directory : demotion.with_snapshots)
-    print_line("  {} has snapshots: a round that removes it will stop until you delete them. No mirror has them",
+    print_line("  {} has snapshots, which no mirror has. A round that removes it will stop, and name the next steps",
                (std::filesystem::path(path) / directory).string());
   (void)std::fflush(stdout);
 }

@@ -153,11 +153,12 @@ Result<void> Site::check_not_stopped() const {
 }
 
 template <class Reply>
-Task<Result<Reply>> Site::ask(uint16_t method, std::string message) {
+Task<Result<Reply>> Site::ask(uint16_t method, std::string message, InodeId directory) {
+  if (!directory) directory = options_.directory;
   const TimePoint deadline = world_.clock().now() + options_.client.request_timeout;
   for (;;) {
     User user{.uid = options_.uid, .admin = true};
-    const Result<std::string> answer = co_await fs_->command(options_.directory, std::move(user), method, message, 0);
+    const Result<std::string> answer = co_await fs_->command(directory, std::move(user), method, message, 0);
     if (answer) co_return decode<Reply>(*answer);
     if (!answer.failed_with(ErrorCode::kAgain) || world_.clock().now() >= deadline) co_return answer.error();
     const Result<void> slept = co_await sleep_for(kAskAgain);
@@ -198,6 +199,20 @@ Task<Result<SettingsByPath>> Site::settings(uint64_t epoch) {
       all.emplace(settings.path, settings);
     if (page->next_settings == 0) co_return all;
     request.after = page->next_settings;
+  }
+}
+
+Task<Result<TreeInfoReply>> Site::tree_info(InodeId directory, TreeInfoRequest request) {
+  return ask<TreeInfoReply>(Method<TreeInfoRequest>::kId, cairn::encode(request), directory);
+}
+
+Task<Result<std::vector<SnapshotInfo>>> Site::snapshots(InodeId directory) {
+  std::vector<SnapshotInfo> all;
+  for (TreeInfoRequest request;; request.after = all.back().epoch) {
+    const Result<TreeInfoReply> page = co_await tree_info(directory, request);
+    if (!page) co_return page.error();
+    all.insert(all.end(), page->snapshots.begin(), page->snapshots.end());
+    if (!page->more || page->snapshots.empty()) co_return all;
   }
 }
 

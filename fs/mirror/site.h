@@ -73,13 +73,16 @@ class Site {
   Task<Result<SiteInfo>> info();
   // The present settings of the directory and below it, by the paths in its snapshot of this epoch.
   Task<Result<SettingsByPath>> settings(uint64_t epoch);
+  // These two are about any directory.
+  Task<Result<TreeInfoReply>> tree_info(InodeId directory, TreeInfoRequest request);
+  Task<Result<std::vector<SnapshotInfo>>> snapshots(InodeId directory);
   Task<Result<void>> apply(MirrorOp op);
   Task<Result<SnapshotChangesReply>> changes(SnapshotChangesRequest request);
 
  private:
   Task<Result<void>> find_directory();
   template <class Reply>
-  Task<Result<Reply>> ask(uint16_t method, std::string message);
+  Task<Result<Reply>> ask(uint16_t method, std::string message, InodeId directory = {});  // 0: its own
 
   World& world_;
   SiteOptions options_;

@@ -1,10 +1,12 @@
 #include "fs/mirror/receive/work_directory.h"
 
+#include <algorithm>
 #include <fmt/core.h>
 #include <utility>
 #include <vector>
 
 #include "common/base/shell_word.h"
+#include "common/namespace/keep_rules.h"
 #include "common/namespace/mirror_fields.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "common/proto/codec.h"
@@ -13,6 +15,38 @@
 #include "fs/mirror/listing.h"
 
 namespace cairn::mirror {
+namespace {
+
+// Adds the steps that let the round continue to `problem`, the harmless one first.
+Task<Error> refuse_for_snapshots(Site& site, InodeId directory, std::string problem) {
+  User user{.admin = true};
+  const Result<std::string> answer = co_await site.fs().command(
+      directory, std::move(user), Method<MirrorInfoRequest>::kId, cairn::encode(MirrorInfoRequest{}), 0);
+  const Result<MirrorInfoReply> info = answer ? decode<MirrorInfoReply>(*answer) : answer.error();
+  if (!info) co_return info.error();
+  const Result<std::vector<SnapshotInfo>> snapshots = co_await site.snapshots(directory);
+  if (!snapshots) co_return snapshots.error();
+  uint64_t locked_ms = 0;
+  for (const SnapshotInfo& snapshot : *snapshots)
+    locked_ms = std::max(locked_ms, snapshot.locked_ms);
+  std::string steps = "First copy what you need from them";
+  if (locked_ms > 0) {
+    steps += fmt::format(
+        ". Their last lock ends in {}: wait for that, or end all locks in and below that directory with 'cairn "
+        "snapshot unlock {} --since 2000-01-01', as root on a master's machine",
+        lock_time_words(locked_ms), shell_word(info->path));
+  }
+  const std::string top = site.options().path == "/" ? "/" : site.options().path + '/';
+  const bool has_mount = info->path.starts_with(top) && !site.as_argument().starts_with("--master ");
+  const std::string path =
+      has_mount ? site.as_argument() + '/' + shell_word(info->path.substr(top.size())) : shell_word('.' + info->path);
+  co_return Error(ErrorCode::kBusy,
+                  fmt::format("{}, which no other site has. {}. Then let the round continue with 'cairn snapshot "
+                              "delete {}/.snapshots/*' at the mirror{}",
+                              problem, steps, path, has_mount ? "" : ", in a mount of the cluster's root"));
+}
+
+}  // namespace
 
 // Users of the source cannot guess the nanoseconds, and so cannot take the name.
 WorkDirectory::WorkDirectory(Site& site, const StateId& round)
@@ -25,10 +59,9 @@ Task<Result<Attributes>> WorkDirectory::look_up_for_stream(InodeId directory, st
   if (directory == top_ && (name == kSnapshotsName || name == name_))
     co_return Error(ErrorCode::kInvalid, "a stream must not use this name");
   Result<Attributes> found = co_await look_up(fs_, directory, std::move(name));
-  if (found && in_snapshot(found->inode))
-    co_return Error(ErrorCode::kBusy,
-                    "it would hide the directory's snapshots: delete them with 'cairn snapshot delete'");
-  co_return found;
+  if (!found || !in_snapshot(found->inode)) co_return found;
+  Error refusal = co_await refuse_for_snapshots(site_, directory, "it would hide the directory's snapshots");
+  co_return refusal;
 }
 
 Task<Result<InodeId>> WorkDirectory::find() {
@@ -59,20 +92,8 @@ Task<Result<void>> WorkDirectory::remove() {
 // A directory may have moved to the work directory with its parent. The round cannot stop before that move, because
 // only later records tell whether the directory stays.
 Task<Error> snapshots_in_the_way(Site& site, InodeId directory) {
-  User user{.admin = true};
-  const Result<std::string> answer = co_await site.fs().command(
-      directory, std::move(user), Method<MirrorInfoRequest>::kId, cairn::encode(MirrorInfoRequest{}), 0);
-  const Result<MirrorInfoReply> info = answer ? decode<MirrorInfoReply>(*answer) : answer.error();
-  if (!info) co_return info.error();
-  const std::string top = site.options().path == "/" ? "/" : site.options().path + '/';
-  const bool has_mount = info->path.starts_with(top) && !site.as_argument().starts_with("--master ");
-  const std::string path =
-      has_mount ? site.as_argument() + '/' + shell_word(info->path.substr(top.size())) : shell_word('.' + info->path);
-  co_return Error(
-      ErrorCode::kBusy,
-      fmt::format("the round removes a directory that has snapshots, which no other site has. Copy what you need from "
-                  "them, and then run 'cairn snapshot delete {}/.snapshots/*' at the mirror{}",
-                  path, has_mount ? "" : ", in a mount of the cluster's root"));
+  Error refusal = co_await refuse_for_snapshots(site, directory, "the round removes a directory that has snapshots");
+  co_return refusal;
 }
 
 Task<Result<void>> empty_directory(Site& site, InodeId directory, std::string path) {
