@@ -82,12 +82,32 @@ bool has_missed_locks(const std::vector<LockSeries>& all, uint64_t now_ms) {
   });
 }
 
+// A change of a mirror's role ends a series without any change of the settings. An intruder can change roles, too, so
+// the usual remedy stays. Empty if the series does not belong to another role.
+std::string remedy_after_role_change(const TreeRecord& tree, bool rests, const LockSeries& ended) {
+  const std::string lock = "--lock " + duration_text(ended.length_ms);
+  std::string remedy;
+  if (ended.of_mirror && !tree.mirror) {
+    remedy = "a mirror's locks end with 'cairn mirror promote', so give it a 'cairn snapshot schedule' with " + lock;
+  } else if (!ended.of_mirror && tree.mirror) {
+    remedy =
+        "a failback or 'cairn mirror demote' has made it a mirror, so its schedule rests until 'promote'. To lock "
+        "the received states, give 'cairn mirror pull' the schedule's --keep, and " +
+        lock;
+  } else if (!ended.of_mirror && rests) {
+    remedy = "a failback or 'cairn mirror demote' has made it part of a mirror, so its schedule rests until 'promote'";
+  }
+  if (remedy.empty()) return remedy;
+  return remedy + ". If you have not changed the role, 'cairn events' names the certificate: see locked-snapshots.md";
+}
+
 std::optional<Warning> weakness_of(const RecordReader& records, InodeId directory, const TreeRecord& tree,
                                    const TreeSituation& situation, const LockCounts& counts) {
   const std::vector<LockSeries> earlier = series_of(records, tree, situation.log_time_ms);
   LockPolicy policy = lock_policy(tree, UINT64_MAX);
   if (earlier.empty() && policy.lock_ms == 0) return std::nullopt;
-  if (!tree.mirror && mirror_above(records, directory)) policy = {};  // its schedule rests
+  const bool rests = !tree.mirror && mirror_above(records, directory);
+  if (rests) policy = {};
   const auto warning = [&](const std::string& text, std::string remedy = {}) {
     return make_warning(WarningCode::kLockingWeakened, "new snapshots of " + path_of(records, directory) + text,
                         std::move(remedy));
@@ -101,15 +121,17 @@ std::optional<Warning> weakness_of(const RecordReader& records, InodeId director
     return warning(" are not locked, because a directory can have 10,000 locks, and the cluster 30,000",
                    "see 'cairn snapshot list --locked', and lock fewer snapshots");
   }
-  uint64_t end_ms = 0;
-  for (const LockSeries& series : earlier)
-    end_ms = is_continued(series, policy) ? end_ms : std::max(end_ms, series.last_end_ms);
-  if (end_ms == 0 && has_missed_locks(earlier, situation.log_time_ms))
+  const LockSeries* ended = nullptr;  // the one whose locks last longest
+  for (const LockSeries& series : earlier) {
+    if (!is_continued(series, policy) && (ended == nullptr || series.last_end_ms > ended->last_end_ms)) ended = &series;
+  }
+  if (ended == nullptr && has_missed_locks(earlier, situation.log_time_ms))
     return warning(tree.mirror ? " have stopped arriving" : " have not been locked as often as its schedule says");
-  if (end_ms == 0) return std::nullopt;
+  if (ended == nullptr) return std::nullopt;
   return warning(fmt::format(" are {}; its earlier locks end by {}",
                              policy.lock_ms == 0 ? "no longer locked" : "locked less often or for a shorter time",
-                             lock_end_words(situation, end_ms)));
+                             lock_end_words(situation, ended->last_end_ms)),
+                 remedy_after_role_change(tree, rests, *ended));
 }
 
 // What newer snapshots list passes to a locked one when they are deleted, if that shows it too.
