@@ -134,6 +134,7 @@ struct StatusReply {
   survival @22 :Survivals.Survival $optional;  # null: a master up to 0.4.0
   mirrors @23 :List(Mirror.MirrorStatus);
   codedWarnings @24 :List(Warning) $omitDefault;  # always empty from a master up to 0.5.0, so use warnings_of()
+  leftoverStates @25 :List(Mirror.LeftoverStates) $omitDefault;  # the largest first; empty from a master up to 0.6.0
 }
 
 struct InfoRequest {

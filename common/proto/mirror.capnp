@@ -7,6 +7,7 @@ using Types = import "/common/proto/types.capnp";
 using Types.also;
 using Types.as;
 using Types.itemsMax;
+using Types.omitDefault;
 using Types.optional;
 $Cxx.namespace("cairn::wire");
 
@@ -200,6 +201,15 @@ struct MirrorInfoRequest {
   user @2 :Trees.User;
   after @3 :UInt64;               # list states with higher epochs
   settingsOf @4 :UInt64;          # not 0: only list settings, with their paths in the snapshot of this epoch
+  replacedSince @5 :UInt64;       # not 0: only list the directories that were replaced since the snapshot of this epoch
+}
+
+struct ReplacedDirectory {
+  # A path that leads to another directory than before. The lists name the settings that the new directory lacks.
+
+  path @0 :Data;                  # below the top
+  local @1 :List(Text);           # those that no mirror copies, such as "exports"
+  carried @2 :List(Text);         # those that `pull --with-settings` copies
 }
 
 struct MirrorInfoReply {
@@ -213,10 +223,21 @@ struct MirrorInfoReply {
   blocks @7 :List(UInt64);        # BlockRecord::high_bits from number 1 on, to get live inodes from those in snapshots
   upgraded @8 :Bool;              # the masters apply the changes and store the fields that 0.6.0 has added
   settings @9 :List(DirectorySettings);  # the first page begins with the top, even if that has none
-  nextSettings @10 :UInt64;       # `after` for their next page; 0: this is the last one
+  nextSettings @10 :UInt64;       # `after` for the next page of `settings` or `replaced`; 0: this is the last one
   keep @11 :MirrorKeep $optional;  # null: none is stored
   hasLockMaxMs @12 :Bool;         # this and the next: as in TreeInfoReply
   lockMaxMs @13 :UInt64;
+  replaced @14 :List(ReplacedDirectory) $omitDefault;  # always empty from a master up to 0.6.0
+}
+
+struct LeftoverStates {
+  # The states that a writable directory has received while it was a mirror, and that no mirror needs. Nothing expires
+  # them.
+
+  path @0 :Data;                  # as in MirrorInfoReply
+  count @1 :UInt32;
+  locked @2 :UInt32;              # how many of them are locked
+  keptBytes @3 :UInt64;           # the sum of their SnapshotInfo.keptBytes
 }
 
 struct MirrorStatus {

@@ -89,6 +89,7 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kQuotaSoftLimit, "quota_soft_limit", kAttention, "see 'cairn quota list'"},
     {WarningCode::kMirrorTrouble, "mirror_trouble", kAttention, "see 'cairn mirror status'"},
     {WarningCode::kMirrorsUnknown, "mirrors_unknown", kAttention, "check the leader's disk and log"},
+    {WarningCode::kExportDisplaced, "export_displaced", kAttention, "see 'cairn export list'"},
     {WarningCode::kRateLimitsIgnored, "rate_limits_ignored", kAttention, "upgrade them"},
     {WarningCode::kChangeListShort, "change_list_short", kAttention,
      "raise --max or lower --keep with 'cairn changes on'"},

@@ -59,6 +59,7 @@ enum class WarningCode : uint8_t {
   kQuotaSoftLimit,
   kMirrorTrouble,
   kMirrorsUnknown,
+  kExportDisplaced,
   kRateLimitsIgnored,
   kChangeListShort,
   kCertificateExpiring,

@@ -3,6 +3,7 @@ cairn_library(master_access
   SOURCES
     client_access.cc
     client_rights.cc
+    displaced_exports.cc
     file_paths.cc
     judge.cc
     name_search.cc

@@ -106,6 +106,21 @@ std::map<InodeId, ExportRule> closest_rules(const ExportRules& rules, const Clie
   return closest;
 }
 
+// Of two networks that overlap, one contains the other.
+std::optional<ClientName> client_of_both(const std::string& one, const std::string& other) {
+  ClientName client;
+  unsigned bits = 0;
+  for (const std::string& named : {one, other}) {
+    const std::optional<Network> network = parse_network(named);
+    if (!network && named != "*") client.certificate = named;
+    if (!network || network->bits < bits) continue;
+    bits = network->bits;
+    client.host = named.substr(0, named.find('/'));
+  }
+  if (closeness(one, client) == 0 || closeness(other, client) == 0) return std::nullopt;
+  return client;
+}
+
 ClientAccess::ClientAccess(const ExportRules& rules, const ClientName& client) : rules_(closest_rules(rules, client)) {
   // Remove rules that only repeat the one for the root.
   const ExportRule* top = rule_of(kRootInode);

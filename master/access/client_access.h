@@ -20,6 +20,8 @@ struct ClientName {
 // The client's rule for each directory. If several apply, the most specific one counts: the one with its certificate's
 // name, otherwise the one with the smallest network.
 std::map<InodeId, ExportRule> closest_rules(const ExportRules& rules, const ClientName& client);
+// A client to which both values of ExportRule::client apply, if one can exist.
+std::optional<ClientName> client_of_both(const std::string& one, const std::string& other);
 
 class ClientAccess {
  public:

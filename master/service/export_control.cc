@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <ranges>
 #include <utility>
 
 #include "common/base/log.h"
@@ -10,6 +9,7 @@
 #include "master/access/client_rights.h"
 #include "master/access/file_paths.h"
 #include "master/access/rights_change.h"
+#include "master/namespace/trees/directory_at.h"
 #include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
@@ -19,17 +19,6 @@ constexpr size_t kGroupsMax = 64;
 constexpr Duration kReportsWait = std::chrono::seconds(15);  // by then, the sessions of dead mounts have ended
 constexpr Duration kWriteBackWait = std::chrono::seconds(5);
 constexpr Duration kForgetWait = std::chrono::seconds(2);
-
-bool is_at_its_path(const RecordReader& records, const ExportRule& rule) {
-  InodeId at = kRootInode;
-  for (const auto name : rule.path | std::views::split('/')) {
-    if (name.empty()) continue;
-    const std::optional<DentryRecord> entry = records.dentry(at, std::string_view(name));
-    if (!entry) return false;
-    at = entry->inode;
-  }
-  return at == rule.directory;
-}
 
 // A cluster without trash, snapshots and quotas has no index of names. So this reads up to `budget` entries.
 std::string search_export_path(const RecordReader& records, InodeId directory, uint64_t& budget) {
@@ -74,7 +63,7 @@ ExportRules with_present_paths(const RecordReader& records, ExportRules rules) {
   for (ExportRule& rule : rules) {
     if (has_lost_directory(records, rule)) {
       rule.directory = {};
-    } else if (!in_snapshot(rule.directory) && !is_at_its_path(records, rule)) {
+    } else if (!in_snapshot(rule.directory) && directory_at(records, kRootInode, rule.path) != rule.directory) {
       std::string path = search_export_path(records, rule.directory, budget);
       bytes += path.size() - rule.path.size();
       if (bytes <= kExportTextsMax) rule.path = std::move(path);

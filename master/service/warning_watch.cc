@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/proto/warnings.h"
+#include "master/access/displaced_exports.h"
 #include "master/changes/list_status.h"
 #include "master/rates/rate_limits.h"
 #include "master/service/disk_warnings.h"
@@ -44,6 +45,8 @@ Task<std::vector<MirrorStatus>> WarningWatch::read_trees() {
   }
   const std::vector<Warning> of_lists = co_await change_list_warnings(&core_);
   found.insert(found.end(), of_lists.begin(), of_lists.end());
+  const std::vector<Warning> of_exports = co_await displaced_export_warnings(&core_);
+  found.insert(found.end(), of_exports.begin(), of_exports.end());
   of_trees_ = std::move(found);
   co_return std::move(*mirrors);
 }

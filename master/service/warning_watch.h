@@ -19,7 +19,7 @@ class WarningWatch {
   WarningWatch(MasterCore& core, const Overview& overview, const Sessions& sessions, Trees& trees, uint64_t inodes_max);
   void start() { tasks_.spawn(run()); }
 
-  // Updates the warnings about snapshots, quotas and mirrors, which may need the disk. Returns the mirrors.
+  // Updates the warnings about snapshots, quotas, exports and mirrors, which may need the disk. Returns the mirrors.
   Task<std::vector<MirrorStatus>> read_trees();
   // Never waits. The warnings from read_trees() may be a few seconds old.
   std::vector<Warning> warnings() const;

@@ -13,6 +13,15 @@ ExportRule rule(uint64_t directory, std::string client, bool read_only = false) 
   return rule;
 }
 
+TEST(ClientAccess, TwoExportsShareAClientUnlessTheirNamesOrNetworksDiffer) {
+  EXPECT_EQ(client_of_both("alice", "*"), ClientName{.certificate = "alice"});
+  EXPECT_EQ(client_of_both("10.0.0.0/8", "alice"), (ClientName{.certificate = "alice", .host = "10.0.0.0"}));
+  EXPECT_EQ(client_of_both("10.1.0.0/16", "10.0.0.0/8"), ClientName{.host = "10.1.0.0"});
+  EXPECT_EQ(client_of_both("10.0.0.0/8", "10.1.0.0/16"), ClientName{.host = "10.1.0.0"});
+  EXPECT_FALSE(client_of_both("10.1.0.0/16", "10.2.0.0/16"));
+  EXPECT_FALSE(client_of_both("alice", "bob"));
+}
+
 TEST(ClientAccess, TheClosestNameCounts) {
   const ExportRules rules{rule(5, "*", true), rule(5, "10.0.0.0/8", true), rule(5, "10.1.0.0/16"), rule(6, "alice")};
   auto read_only = [&](ClientName client) {
