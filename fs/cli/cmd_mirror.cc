@@ -81,6 +81,7 @@ void add_mirror_commands(CLI::App& app, Action& action) {
     add_masters_of_place(*command, arguments->place.masters);
     set_action(*command, action, [=] {
       set_log_level(LogLevel::kError);
+      report_replaced_directories(arguments->place, arguments->pull.options.with_settings);
       const Result<int> status = run(*arguments);
       return status ? *status : complain_about("mirror " + name, arguments->place.path, status.error());
     });

@@ -21,6 +21,8 @@ struct MirrorArguments {
 
 // cmd_mirror_pull.cc
 std::string settings_text(const DirectorySettings& settings);
+// Makes the place warn of the settings that its rounds leave behind with a replaced directory.
+void report_replaced_directories(MirrorPlace& place, bool with_settings);
 // Prints changes of --keep, removed settings and the progress of a resync. `arguments` must outlive `options`.
 void report_pull_events(mirror::PullOptions& options, const MirrorArguments& arguments);
 Result<uint64_t> parse_mirror_rate(std::string text);

@@ -120,7 +120,9 @@ Result<int> run_failback(const MirrorArguments& arguments) {
     print_lost_settings(path, plan.lost_settings);
     (void)std::fflush(stdout);
   };
-  const Result<std::string> kept = fail_back_mirror(arguments.place, std::move(*command), options);
+  MirrorPlace place = arguments.place;
+  report_replaced_directories(place, command->options.with_settings);  // the service may have that option
+  const Result<std::string> kept = fail_back_mirror(place, std::move(*command), options);
   if (!kept) return kept.error();
   if (options.dry_run) {
     print_line("nothing was changed (--dry-run)");

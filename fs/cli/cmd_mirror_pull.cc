@@ -1,8 +1,11 @@
 // cairn mirror pull|serve: the two ends of the rounds.
 #include <cstdio>
+#include <filesystem>
+#include <fmt/format.h>
 #include <string>
 #include <unistd.h>
 #include <utility>
+#include <vector>
 
 #include "fs/admin/trees/snapshots.h"
 #include "fs/cli/cmd_mirror.h"
@@ -47,6 +50,18 @@ std::string settings_text(const DirectorySettings& settings) {
   if (const Schedule& schedule = settings.schedule; schedule.every_ms != 0)
     add(fmt::format("a snapshot every {}, keep {}", duration_text(schedule.every_ms), keep_rules_text(schedule.keep)));
   return text;
+}
+
+void report_replaced_directories(MirrorPlace& place, bool with_settings) {
+  place.replaced = [top = std::filesystem::path(place.path), with_settings](const ReplacedDirectory& directory) {
+    std::vector<std::string> lost = directory.local;
+    if (!with_settings) lost.insert(lost.end(), directory.carried.begin(), directory.carried.end());
+    if (lost.empty()) return;
+    complain(
+        fmt::format("warning: {} is now another directory, as after a rollback, and has lost its {}. Set that "
+                    "again before programs use it",
+                    (top / directory.path).string(), fmt::join(lost, ", ")));
+  };
 }
 
 void report_pull_events(mirror::PullOptions& options, const MirrorArguments& arguments) {

@@ -7,6 +7,7 @@
 #include "common/runtime/written_output.h"
 #include "fs/admin/mirror/mirror_commands.h"
 #include "fs/admin/trees/snapshots.h"
+#include "fs/cli/cmd_mirror.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/output.h"
 
@@ -45,8 +46,9 @@ int receive_from_input(const StreamArguments& arguments) {
     return complain("receive: the stream must come from a file, or from a command such as 'cairn send'", kExitUsage);
   set_log_level(LogLevel::kError);
   const auto print_received = [&path](const std::string& name) { print_line("{}", path_of_snapshot(path, name)); };
-  const Result<void> done =
-      arguments.check ? check_stream(print_checked) : receive_stream(arguments.place, print_received);
+  MirrorPlace place = arguments.place;
+  report_replaced_directories(place, false);
+  const Result<void> done = arguments.check ? check_stream(print_checked) : receive_stream(place, print_received);
   return done ? kExitOk : complain_about("receive", path, done.error());
 }
 

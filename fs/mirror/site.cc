@@ -202,6 +202,20 @@ Task<Result<SettingsByPath>> Site::settings(uint64_t epoch) {
   }
 }
 
+// A leader up to 0.6.0 ignores the question, so its answer lists none.
+Task<Result<void>> Site::report_replaced(uint64_t epoch) {
+  if (!options_.replaced) co_return Result<void>();
+  for (MirrorInfoRequest request{.replaced_since = epoch};;) {
+    const Result<MirrorInfoReply> page =
+        co_await ask<MirrorInfoReply>(Method<MirrorInfoRequest>::kId, cairn::encode(request));
+    if (!page) co_return page.error();
+    for (const ReplacedDirectory& directory : page->replaced)
+      options_.replaced(directory);
+    if (page->next_settings == 0) co_return Result<void>();
+    request.after = page->next_settings;
+  }
+}
+
 Task<Result<TreeInfoReply>> Site::tree_info(InodeId directory, TreeInfoRequest request) {
   return ask<TreeInfoReply>(Method<TreeInfoRequest>::kId, cairn::encode(request), directory);
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -23,6 +24,8 @@ struct SiteOptions {
   uint32_t uid = 0;      // for the events
 
   std::string as_argument = {};  // how commands in messages name it, quoted; empty: by `path`
+  // Called for each path that loses settings because a round puts another directory there. May be empty.
+  std::function<void(const ReplacedDirectory&)> replaced = {};
 };
 
 // The masters' answer about the directory, with all its states.
@@ -73,6 +76,8 @@ class Site {
   Task<Result<SiteInfo>> info();
   // The present settings of the directory and below it, by the paths in its snapshot of this epoch.
   Task<Result<SettingsByPath>> settings(uint64_t epoch);
+  // Calls SiteOptions::replaced for the changes since the snapshot of this epoch.
+  Task<Result<void>> report_replaced(uint64_t epoch);
   // These two are about any directory.
   Task<Result<TreeInfoReply>> tree_info(InodeId directory, TreeInfoRequest request);
   Task<Result<std::vector<SnapshotInfo>>> snapshots(InodeId directory);

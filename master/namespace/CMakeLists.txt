@@ -27,6 +27,7 @@ cairn_library(master_namespace
     mirror/mirror_reads.cc
     mirror/mirror_rounds.cc
     mirror/mirror_states.cc
+    mirror/replaced_directories.cc
     mirror/snapshot_changes.cc
     trees/name_places.cc
     ops/clone.cc

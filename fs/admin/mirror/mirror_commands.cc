@@ -100,6 +100,7 @@ Result<SiteOptions> find_site(const MirrorPlace& place) {
   SiteOptions site{.client = {.program = "cairn mirror " + std::string(version()), .threads = default_io_threads()},
                    .uid = ::geteuid()};
   site.as_argument = as_argument(place);
+  site.replaced = place.replaced;
   if (!place.masters.empty()) {
     Result<std::vector<Address>> masters = parse_masters(place.masters);
     if (!masters) return masters.error();

@@ -18,6 +18,7 @@ namespace cairn {
 struct MirrorPlace {
   std::string path;     // on a mount; with `masters`, in the cluster
   std::string masters;  // --master
+  std::function<void(const ReplacedDirectory&)> replaced = {};  // as in SiteOptions
 };
 
 // These two take the path of a snapshot. `dry_run`: writes nothing. Returns the size of the stream.

@@ -118,11 +118,14 @@ Task<Result<void>> Receiver::apply(Checkpoint checkpoint) {
   co_return done;
 }
 
-// No record that needs the work directory may be repeated once its removal has begun.
+// No record that needs the work directory may be repeated once its removal has begun. Until then, the directories
+// that have left their paths still exist, with their settings.
 Task<Result<void>> Receiver::apply(End end) {
   const Result<InodeId> work = co_await work_->find();
   Result<void> done = work ? Result<void>() : work.error();
   if (done && *work) done = co_await apply(Checkpoint{std::move(end.position)});
+  const MirrorState* base = base_of(info_, reverts_);
+  if (done && *work && base != nullptr) done = co_await site_.report_replaced(base->epoch);
   if (done) done = co_await work_->remove();
   if (!done) co_return done;
   done = co_await set_attributes(site_.fs(), site_.directory(), std::move(end.top));

@@ -5,6 +5,7 @@
 #include "common/namespace/mirror_fields.h"
 #include "master/namespace/mirror/carried_settings.h"
 #include "master/namespace/mirror/mirror_states.h"
+#include "master/namespace/mirror/replaced_directories.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/tree_settings.h"
 
@@ -28,6 +29,7 @@ Result<MirrorInfoReply> read_mirror_info(const RecordReader& records, const Mirr
     return Error(ErrorCode::kPermission,
                  "this needs a certificate whose exports map no users: see 'cairn export list'");
   if (request.settings_of != 0) return read_carried_settings(records, request);
+  if (request.replaced_since != 0) return read_replaced_directories(records, request);
   MirrorInfoReply reply{.path = path_for_mirrors(records, request.directory),
                         .name = mirror_name(cluster, request.directory),
                         .now = now};

@@ -1,6 +1,6 @@
 #include "master/namespace/trees/subtrees.h"
 
-#include <ranges>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -15,16 +15,6 @@ constexpr size_t kSubtreePageBytes = 10'000;  // the item that exceeds it is the
 constexpr size_t kSubtreeItemBytes = 512;     // in a message, with the longest schedule, without the path
 constexpr size_t kSubtreePathBytesMax = 4096;
 constexpr size_t kSubtreesLookedAtMax = 1024;  // for one page
-
-std::set<InodeId> exported_after(const RecordReader& records, uint64_t after) {
-  const std::optional<ClusterRecord> cluster = records.find<ClusterRecord>(keys::cluster());
-  if (!cluster || !cluster->exports) return {};
-  std::set<InodeId> found;
-  for (const ExportRule& rule : *cluster->exports) {
-    if (rule.directory.value > after) found.insert(rule.directory);
-  }
-  return found;
-}
 
 Subtree subtree_of(const RecordReader& records, InodeId directory, std::string path, bool exported) {
   const TreeRecord tree = tree_of(records, directory);
@@ -62,6 +52,27 @@ std::set<InodeId> trees_after(const RecordReader& records, uint64_t after) {
   return found;
 }
 
+std::set<InodeId> exported_after(const RecordReader& records, uint64_t after) {
+  const std::optional<ClusterRecord> cluster = records.find<ClusterRecord>(keys::cluster());
+  if (!cluster || !cluster->exports) return {};
+  std::set<InodeId> found;
+  for (const ExportRule& rule : *cluster->exports) {
+    if (rule.directory.value > after) found.insert(rule.directory);
+  }
+  return found;
+}
+
+std::set<InodeId> subtrees_after(const RecordReader& records, uint64_t after) {
+  std::set<InodeId> found = trees_after(records, after);
+  found.merge(exported_after(records, after));
+  records.change_lists.each([&](InodeId directory, const ChangeList& list) {
+    if (list.on && directory.value > after) found.insert(directory);
+  });
+  while (found.size() > kSubtreesLookedAtMax)
+    found.erase(std::prev(found.end()));
+  return found;
+}
+
 Result<TreeInfoReply> read_subtrees(const RecordReader& records, const TreeInfoRequest& request) {
   Result<InodeRecord> top = find_directory(records, request.directory);
   if (!top) return top.error();
@@ -69,12 +80,7 @@ Result<TreeInfoReply> read_subtrees(const RecordReader& records, const TreeInfoR
   TreeInfoReply reply{.lists_subtrees = true, .admin = request.user.admin};
   size_t bytes = 0;
   const std::set<InodeId> exported = exported_after(records, request.after);
-  std::set<InodeId> directories = trees_after(records, request.after);
-  directories.insert(exported.begin(), exported.end());
-  records.change_lists.each([&](InodeId directory, const ChangeList& list) {
-    if (list.on && directory.value > request.after) directories.insert(directory);
-  });
-  for (InodeId directory : directories | std::views::take(kSubtreesLookedAtMax)) {
+  for (InodeId directory : subtrees_after(records, request.after)) {
     if (bytes >= kSubtreePageBytes) break;
     reply.next = directory.value;
     const std::optional<InodeRecord> inode = records.inode(directory);
