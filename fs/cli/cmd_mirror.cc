@@ -1,4 +1,5 @@
-// cairn mirror (docs/mirror.md): the list of its commands, and those about its states: status, keep, revert and resync.
+// cairn mirror (docs/mirror.md): the list of its commands, and those about its states: status, keep, prune, revert and
+// resync.
 #include "fs/cli/cmd_mirror.h"
 
 #include <filesystem>
@@ -35,6 +36,18 @@ Result<int> run_keep(const MirrorArguments& arguments) {
   const Result<std::string> state = keep_mirror_state(arguments.place, name, arguments.release);
   if (!state) return state.error();
   if (!arguments.release) print_line("{}", path_of_snapshot(arguments.place.path, *state));
+  return kExitOk;
+}
+
+Result<int> run_prune(const MirrorArguments& arguments) {
+  const Result<mirror::Pruned> done = prune_mirror_states(arguments.place, arguments.prune);
+  if (!done) return done.error();
+  print_line("{}: {} {}, which frees up to {} per copy", arguments.place.path,
+             arguments.prune.dry_run ? "would delete" : "deleted",
+             counted(done->deleted, "received state", "received states"), human_bytes(done->kept_bytes));
+  if (done->locked > 0)
+    print_line("  kept: {} locked; the last lock ends in {}", done->locked, human_duration_ms(done->locked_ms));
+  if (done->needed > 0) print_line("  kept: {} that a mirror, a failback or a clone still needs", done->needed);
   return kExitOk;
 }
 
@@ -119,6 +132,14 @@ void add_mirror_commands(CLI::App& app, Action& action) {
   CLI::App* keep = add("keep", "Keep a state despite --keep, as for a backup, and print its path", run_keep);
   CLI::Option* state = keep->add_option("snapshot", arguments->name, "Its name or path (default: the newest state)");
   keep->add_flag("--release", arguments->release, "Let it expire again")->needs(state->check(not_empty));
+
+  CLI::App* prune = add("prune", "After 'promote', delete the states that the directory has received", run_prune);
+  add_typed_option(*prune, "--older-than", arguments->prune.older_than_ms, parse_typed_duration_ms, "DURATION",
+                   "Delete only those that arrived at least so long ago (default: all)");
+  prune->add_flag("--dry-run", arguments->prune.dry_run, "Only print their number, and the space that they keep");
+  prune->footer(
+      "It leaves all other snapshots, and the states that are locked, kept with 'cairn mirror keep', or needed by a "
+      "mirror.");
 
   CLI::App* revert =
       add("revert", "Bring a mirror back to one of its snapshots; its content stays as a snapshot", run_revert);

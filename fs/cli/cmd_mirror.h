@@ -13,6 +13,7 @@ struct MirrorArguments {
   MirrorPlace place;
   PullCommand pull;
   mirror::FailbackOptions failback;
+  mirror::PruneOptions prune;
   bool standby = false, release = false;
   std::string name;  // of a snapshot or a mirror
   uint64_t wait_ms = mirror::kDefaultMaxLagMs;

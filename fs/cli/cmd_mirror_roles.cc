@@ -47,6 +47,8 @@ Result<int> run_promote(const MirrorArguments& arguments) {
     print_line("{} is writable. It has the state of {}, which is {} old ({})", path,
                local_time_text(done->state.current_at), human_duration_ms(done->age_ms), done->state.name);
   }
+  for (const std::string& note : done->notes)
+    print_line("  {}", note);
   if (!done->warning.empty()) complain("mirror promote " + path + ": warning: " + done->warning);
   return kExitOk;
 }

@@ -184,6 +184,7 @@ void print(const StatusReply& status, const SeenGroup& group) {
     print_line("");
     print_mirrors(status.mirrors);
   }
+  print_leftover_states(status.leftover_states);
   if (status.sessions_total > kSessionsShown) {
     print_line("\n{} sessions ('cairn status --json' lists them)", status.sessions_total);
   } else if (!status.sessions.empty()) {

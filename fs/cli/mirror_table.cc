@@ -1,5 +1,6 @@
 #include "fs/cli/mirror_table.h"
 
+#include "common/base/shell_word.h"
 #include "fs/cli/output.h"
 #include "fs/cli/typed_values.h"
 
@@ -26,6 +27,16 @@ void print_mirrors(const std::vector<MirrorStatus>& mirrors) {
                mirror.keep ? keep_rules_text(mirror.keep->rules) : "-"});
   }
   table.print();
+}
+
+void print_leftover_states(const std::vector<LeftoverStates>& directories) {
+  if (!directories.empty()) print_line("");
+  for (const LeftoverStates& states : directories) {
+    print_line("{} keeps {} from its time as a mirror{}, with up to {} of old data per copy", states.path,
+               counted(states.count, "snapshot", "snapshots"),
+               states.locked == 0 ? "" : fmt::format(" ({} locked)", states.locked), human_bytes(states.kept_bytes));
+    print_line("  nothing expires that history; 'cairn mirror prune MOUNTPOINT{}' deletes it", shell_word(states.path));
+  }
 }
 
 }  // namespace cairn

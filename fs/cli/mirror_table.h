@@ -8,5 +8,7 @@
 namespace cairn {
 
 void print_mirrors(const std::vector<MirrorStatus>& mirrors);
+// A note for each directory. It is not a warning, because that history may be wanted.
+void print_leftover_states(const std::vector<LeftoverStates>& directories);
 
 }  // namespace cairn

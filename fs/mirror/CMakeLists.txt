@@ -37,6 +37,8 @@ cairn_library(mirror
     service/forget.cc
     service/history.cc
     service/own_changes.cc
+    service/promotion_notes.cc
+    service/prune.cc
     service/pull.cc
     service/roles.cc
     service/serve.cc

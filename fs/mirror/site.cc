@@ -236,6 +236,12 @@ Task<Result<void>> Site::apply(MirrorOp op) {
   co_return reply ? Result<void>() : reply.error();
 }
 
+Task<Result<void>> Site::delete_snapshot(std::string name) {
+  std::string message = cairn::encode(MetaOp(SnapshotOp{.name = std::move(name), .remove = true}));
+  const Result<MutationReply> reply = co_await ask<MutationReply>(Method<MutateRequest>::kId, std::move(message));
+  co_return reply ? Result<void>() : reply.error();
+}
+
 Task<Result<SnapshotChangesReply>> Site::changes(SnapshotChangesRequest request) {
   return ask<SnapshotChangesReply>(Method<SnapshotChangesRequest>::kId, cairn::encode(request));
 }

@@ -82,6 +82,7 @@ class Site {
   Task<Result<TreeInfoReply>> tree_info(InodeId directory, TreeInfoRequest request);
   Task<Result<std::vector<SnapshotInfo>>> snapshots(InodeId directory);
   Task<Result<void>> apply(MirrorOp op);
+  Task<Result<void>> delete_snapshot(std::string name);
   Task<Result<SnapshotChangesReply>> changes(SnapshotChangesRequest request);
 
  private:

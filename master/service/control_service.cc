@@ -154,6 +154,7 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   ClusterRecord cluster = machine.cluster();
   std::vector<MirrorStatus> mirrors = co_await warnings_.read_trees();
   StatusReply reply;
+  reply.leftover_states = co_await trees_.mirrors().leftover_states();
   reply.cluster = core_.cluster();
   reply.program = program_;
   reply.term = core_.term();

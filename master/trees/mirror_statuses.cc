@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <fmt/core.h>
+#include <functional>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -17,6 +18,7 @@ namespace cairn {
 namespace {
 
 constexpr size_t kMirrorStatusesMax = 200;
+constexpr size_t kLeftoverDirectoriesMax = 20;
 constexpr int64_t kClockErrorMaxNs = 60'000'000'000;
 constexpr uint64_t kComparisonMsMax = 30ULL * 24 * 3600 * 1000;
 
@@ -177,6 +179,27 @@ std::vector<MirrorStatus> read_mirror_statuses(const RecordReader& records, Clus
                       std::string_view(status.peer));
   });
   if (all.size() > kMirrorStatusesMax) all.resize(kMirrorStatusesMax);
+  return all;
+}
+
+std::vector<LeftoverStates> read_leftover_states(const RecordReader& records, uint64_t log_time_ms) {
+  std::vector<LeftoverStates> all;
+  records.trees.each([&](InodeId directory, const TreeRecord& tree) {
+    if (tree.mirror) return;
+    LeftoverStates states;
+    for (const uint64_t epoch : tree.epochs) {
+      const SnapshotRecord* snapshot = snapshot_with_epoch(records, tree, epoch);
+      if (snapshot == nullptr || snapshot->life != SnapshotLife::kExpiring || !check_not_pinned(tree, epoch)) continue;
+      ++states.count;
+      states.locked += snapshot->lock.left_ms(log_time_ms) > 0 ? 1 : 0;
+      states.kept_bytes += snapshot->kept_bytes;
+    }
+    if (states.count == 0) return;
+    states.path = path_for_mirrors(records, directory);
+    all.push_back(std::move(states));
+  });
+  std::ranges::sort(all, std::greater(), &LeftoverStates::kept_bytes);
+  if (all.size() > kLeftoverDirectoriesMax) all.resize(kLeftoverDirectoriesMax);
   return all;
 }
 

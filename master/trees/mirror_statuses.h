@@ -1,4 +1,5 @@
-// The lag and the warning of each mirror, for `cairn status`. Call this through Machine::read().
+// The lag and the warning of each mirror, and the states that former mirrors keep, for `cairn status`. Call this
+// through Machine::read().
 #pragma once
 
 #include <cstdint>
@@ -14,5 +15,7 @@ namespace cairn {
 // clock, and `leader` its address, for the commands in warnings.
 std::vector<MirrorStatus> read_mirror_statuses(const RecordReader& records, ClusterId cluster, int64_t now,
                                                const std::string& leader);
+// The directories whose leftover states keep the most data.
+std::vector<LeftoverStates> read_leftover_states(const RecordReader& records, uint64_t log_time_ms);
 
 }  // namespace cairn

@@ -26,6 +26,17 @@ Task<Result<std::vector<MirrorStatus>>> MirrorWatch::statuses() {
   co_return all;
 }
 
+Task<std::vector<LeftoverStates>> MirrorWatch::leftover_states() {
+  if (!core_.machine().counters().trees.had_claims) co_return std::vector<LeftoverStates>();  // a mirror has a claim
+  auto ask = [now_ms = core_.log_time_ms()](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [now_ms](const RecordReader& records) -> Result<std::vector<LeftoverStates>> {
+      return read_leftover_states(records, now_ms);
+    });
+  };
+  const Result<std::vector<LeftoverStates>> all = co_await core_.read(std::move(ask));
+  co_return all.value_or(std::vector<LeftoverStates>());
+}
+
 Task<void> MirrorWatch::update_metrics() {
   const Result<std::vector<MirrorStatus>> all = co_await statuses();
   remove_gauges();

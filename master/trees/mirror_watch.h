@@ -18,6 +18,8 @@ class MirrorWatch {
   MirrorWatch& operator=(const MirrorWatch&) = delete;
 
   Task<Result<std::vector<MirrorStatus>>> statuses();
+  // Empty if they cannot be read.
+  Task<std::vector<LeftoverStates>> leftover_states();
   Task<void> update_metrics();
 
  private:

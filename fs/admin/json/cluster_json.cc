@@ -145,7 +145,8 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
           {"masters", json_of_masters(group)},
           {"servers", chunkservers_json(status)},
           {"sessions", sessions_json(status)},
-          {"mirrors", mirrors_json(status.mirrors)}};
+          {"mirrors", mirrors_json(status.mirrors)},
+          {"leftover_states", leftover_states_json(status.leftover_states)}};
 }
 
 boost::json::object json_without_leader(const SeenGroup& group, const Error& error) {

@@ -32,4 +32,13 @@ boost::json::array mirrors_json(const std::vector<MirrorStatus>& mirrors) {
   return all;
 }
 
+boost::json::array leftover_states_json(const std::vector<LeftoverStates>& directories) {
+  boost::json::array all;
+  for (const LeftoverStates& states : directories) {
+    all.push_back(boost::json::object{
+        {"path", states.path}, {"count", states.count}, {"locked", states.locked}, {"kept_bytes", states.kept_bytes}});
+  }
+  return all;
+}
+
 }  // namespace cairn

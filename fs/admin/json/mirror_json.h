@@ -10,5 +10,6 @@
 namespace cairn {
 
 boost::json::array mirrors_json(const std::vector<MirrorStatus>& mirrors);
+boost::json::array leftover_states_json(const std::vector<LeftoverStates>& directories);
 
 }  // namespace cairn

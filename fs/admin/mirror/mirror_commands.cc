@@ -298,6 +298,11 @@ Result<std::string> keep_mirror_state(const MirrorPlace& place, const std::strin
                                [&](Site& site) { return mirror::keep_state(site, snapshot, release); });
 }
 
+Result<mirror::Pruned> prune_mirror_states(const MirrorPlace& place, const mirror::PruneOptions& options) {
+  const Result<SiteOptions> found = find_site(place);
+  return CommandLoop().on_site(found, Site::Role::kReader, [&](Site& site) { return mirror::prune(site, options); });
+}
+
 Result<std::string> revert_mirror(const MirrorPlace& place, const std::string& snapshot) {
   const Result<SiteOptions> options = find_site(place);
   return CommandLoop().on_site(options, Site::Role::kReceiver,

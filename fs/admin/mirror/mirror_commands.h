@@ -9,6 +9,7 @@
 
 #include "common/base/result.h"
 #include "fs/mirror/service/failback.h"
+#include "fs/mirror/service/prune.h"
 #include "fs/mirror/service/pull.h"
 #include "fs/mirror/service/roles.h"
 #include "fs/mirror/service/stored_streams.h"
@@ -45,6 +46,7 @@ Result<std::string> fail_back_mirror(const MirrorPlace& place, PullCommand comma
 Result<void> check_stream(const std::function<void(const mirror::Begin&, uint64_t bytes)>& checked);
 Result<void> serve_mirror(const MirrorPlace& place);
 Result<std::string> keep_mirror_state(const MirrorPlace& place, const std::string& snapshot, bool release);
+Result<mirror::Pruned> prune_mirror_states(const MirrorPlace& place, const mirror::PruneOptions& options);
 Result<std::string> revert_mirror(const MirrorPlace& place, const std::string& snapshot);
 Result<std::string> resync_mirror(const MirrorPlace& place, bool adopt, const std::string& source);
 Result<mirror::Promotion> promote_mirror(const MirrorPlace& place, bool force, uint64_t wait_ms,

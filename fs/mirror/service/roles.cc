@@ -11,6 +11,7 @@
 #include "common/namespace/mirror_fields.h"
 #include "fs/mirror/receive/receiver.h"
 #include "fs/mirror/send/tree_sender.h"
+#include "fs/mirror/service/promotion_notes.h"
 #include "fs/mirror/verify/snapshot_walk.h"
 
 namespace cairn::mirror {
@@ -285,6 +286,7 @@ Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::
   }
   done = co_await site.apply({.change = MirrorChange::kPromote, .force = force});
   if (!done) co_return done.error();
+  promotion.notes = co_await promotion_notes(site, &*info);
   co_return promotion;
 }
 

@@ -27,6 +27,7 @@ struct Promotion {
   uint64_t age_ms = 0;
   std::string handed_to;     // if it undoes a demotion: the mirror that may have got the final state
   std::string warning = {};  // of known or possible damage, with the remedy; empty: none
+  std::vector<std::string> notes = {};  // see promotion_notes.h
 };
 // Without `force`, waits up to `patience` until the source confirms a final state. `waiting` is called meanwhile.
 Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::function<void()> waiting);
