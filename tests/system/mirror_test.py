@@ -139,6 +139,98 @@ def a_failback_allows_for_a_third_site(cluster):
     refused("nothing shows whether", "mirror", "failback", b, *serving(a), "--resync")
 
 
+def warnings_with_code(cluster, code):
+    return [f"{one['text']}; {one['remedy']}" for one in cluster.status()["coded_warnings"] if one["code"] == code]
+
+
+def advised(text, command):
+    """The words of the first `cairn COMMAND ...` that the text has in quotes."""
+    return shlex.split(re.search(f"'cairn ({command} [^']*)'", text)[1])
+
+
+def a_failback_names_the_settings_that_a_rollback_has_displaced(cluster):
+    mount, = start(cluster)
+    a, b, masters = f"{mount}/a", f"{mount}/b", ["--master", cluster.masters()]
+    reports, inbox = make_directory(f"{a}/reports"), make_directory(f"{a}/team/inbox")
+    cairn("export", "add", "/a/reports", "--client", "laptop", "--read-only", "--as", "7:8,9", "--bytes-per-second", "1MiB", *masters)
+    cairn("export", "add", "/a/team", "--client", "desk", *masters)  # it limits nothing
+    cairn("changes", "on", inbox)
+    cairn("rate", "set", inbox, "--changes-per-second", "1k")
+    cairn("trash", "set", inbox, "1h")
+    cairn("claim", "take", inbox)
+    pull_once(b, a)
+    state = status_of(b)["state"]
+    cairn("mirror", "promote", "--force", b)
+    os.rename(f"{b}/team", f"{b}/renamed")
+    assert "another directory" not in cairn("mirror", "failback", a, *serving(b))
+    os.rename(f"{b}/renamed", f"{b}/team")
+    assert "another directory" not in pull_once(a, b) and not warnings_with_code(cluster, "export_displaced")
+
+    previous = re.search("previous content is in (.*)", cairn("snapshot", "restore", f"{b}/.snapshots/{state}"))[1]
+    assert dict(re.findall(r"(\S+) is now another directory.* has lost its (.*?)\.", cairn("mirror", "failback", a, *serving(b)))) == {
+        reports: "exports", f"{a}/team": "exports", inbox: "claim, list of changes, rate limit, trash time"}
+    moved, = warnings_with_code(cluster, "export_displaced")
+    assert "/a/reports to laptop has moved away" in moved, moved
+    before = [one for one in cairn_json("export", "list", *masters) if one["client"] == "laptop"]
+    cairn(*advised(moved, "export add"), *masters)
+    assert {**before[0], "path": "/a/reports"} in cairn_json("export", "list", *masters)
+    assert not warnings_with_code(cluster, "export_displaced")
+
+    cairn("export", "remove", "/a/reports", "--client", "laptop", *masters)
+    shutil.rmtree(previous)
+    pull_once(a, b)
+    ended, = warnings_with_code(cluster, "export_displaced")
+    cairn(*advised(ended, "export remove"), *masters)
+    assert not warnings_with_code(cluster, "export_displaced")
+
+
+def changes_of_roles_tell_what_becomes_of_locks(cluster):
+    mount, = start(cluster)
+    a, b = make_directory(f"{mount}/a"), f"{mount}/b"
+    cairn("snapshot", "schedule", a, "--every", "1s", "--keep", "1h:1h", "--lock", "1h")
+    wait_for("a locked snapshot", lambda: os.path.isdir(f"{a}/.snapshots"))
+    pull_once(b, a, "--with-settings")
+    assert "new snapshots of /b are not locked" in cairn("mirror", "promote", "--force", b)
+
+    home = make_directory(f"{a}/home")
+    cairn("snapshot", "create", home, "own", "--lock", "1h")
+    advice = refused("Their last lock ends in", "mirror", "failback", a, *serving(b))
+    cairn(*advised(advice, "snapshot unlock"), "--master", cluster.masters())
+    shell(f"cairn {' '.join(advised(advice, 'snapshot delete'))}")
+    cairn("mirror", "failback", a, *serving(b))
+    weakened, = warnings_with_code(cluster, "locking_weakened")
+    assert "a failback" in weakened and "--lock 1h" in weakened, weakened
+    pull_once(a, b, "--keep", "1h:1h", "--lock", "1h")
+    assert not warnings_with_code(cluster, "locking_weakened")
+    assert "not locked" not in cairn("mirror", "promote", "--force", a)
+
+
+def a_promoted_site_keeps_its_states_until_they_are_pruned(cluster):
+    mount, = start(cluster)
+    a, b = make_directory(f"{mount}/a"), f"{mount}/b"
+    states = []
+    for options in (["--keep", "all", "--lock", "1h"], ["--lock", "0"], [], [], []):
+        write(f"{a}/file", os.urandom(MIB))
+        pull_once(b, a, *options)
+        states.append(status_of(b)["state"])
+    locked, kept, *_, needed = states
+    cairn("mirror", "keep", b, kept)
+    refused("it is a mirror", "mirror", "prune", b)
+    assert not cluster.status()["leftover_states"]
+    prune = advised(cairn("mirror", "promote", "--force", b), "mirror prune")
+    cairn("snapshot", "create", b, "own")
+    assert cluster.status()["leftover_states"] == [{"path": "/b", "count": 3, "locked": 1, "kept_bytes": 3 * MIB}]
+    assert "'cairn mirror prune MOUNTPOINT/b'" in attempt("status", "--master", cluster.masters()).stdout
+    weakened, = warnings_with_code(cluster, "locking_weakened")
+    assert "end with 'cairn mirror promote'" in weakened, weakened
+
+    assert "would delete 2 received states, which frees up to 2" in cairn(*prune, "--dry-run")
+    assert "deleted 0" in cairn(*prune, "--older-than", "1d")
+    assert "deleted 2" in cairn(*prune)
+    assert set(os.listdir(f"{b}/.snapshots")) == {locked, kept, needed, "own"}
+    cairn("mirror", "failback", a, *serving(b))
+
+
 def a_stream_between_rounds_keeps_the_roles(cluster):
     mount, = start(cluster)
     a, b = make_directory(f"{mount}/a"), f"{mount}/b"
@@ -335,6 +427,9 @@ def diff_finds_data_with_a_restored_time(cluster):
 if __name__ == "__main__":
     main([the_manual_leads_to_a_failover_and_back, two_services_follow_the_commands_for_an_emergency, the_single_steps_of_a_failback_work,
           a_failback_allows_for_a_third_site,
+          a_failback_names_the_settings_that_a_rollback_has_displaced,
+          changes_of_roles_tell_what_becomes_of_locks,
+          a_promoted_site_keeps_its_states_until_they_are_pruned,
           a_stream_between_rounds_keeps_the_roles,
           the_limit_of_inodes_stops_no_failover,
           the_end_of_a_chain_undoes_its_promotion,
