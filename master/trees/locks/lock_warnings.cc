@@ -152,7 +152,7 @@ void warn_of_locked_space(const RecordReader& records, const TreeSituation& situ
       if (follows_lock) most_bytes += snapshot->kept_bytes;
     }
   });
-  if (most_bytes == 0) return;
+  if (!situation.is_worth_freeing(most_bytes)) return;
   const std::string least = least_bytes < most_bytes ? fmt::format("{} to ", least_bytes / kMiB) : "";
   warnings.push_back(make_warning(
       WarningCode::kLocksKeepSpace,
