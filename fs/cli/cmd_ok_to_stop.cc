@@ -14,7 +14,6 @@
 #include "common/base/quantity.h"
 #include "common/runtime/task_group.h"
 #include "fs/admin/cluster/ok_to_stop.h"
-#include "fs/admin/cluster/survival_text.h"
 #include "fs/admin/json/cluster_json.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
@@ -44,15 +43,16 @@ std::vector<std::string> names_of(const StoppingServers& chosen) {
   return names;
 }
 
-void print(const StoppingServers& chosen, const std::vector<std::string>& reasons) {
-  const std::string names = fmt::format("{}", fmt::join(names_of(chosen), ", "));
-  if (reasons.empty()) {
-    print_line("{}: {}", in_colour("ok to stop", Colour::kGood), names);
-    return;
-  }
-  print_line("{}: {}", in_colour("not now", Colour::kBad), names);
-  for (const std::string& reason : reasons)
-    print_line("  {}", reason);
+void print(const StoppingServers& chosen, const StopVerdict& verdict) {
+  const bool allowed = verdict.reasons.empty();
+  const bool has_spare = verdict.outlook.data_has_spare;
+  const Text answer = allowed ? in_colour("ok to stop", has_spare ? Colour::kGood : Colour::kWarning)
+                              : in_colour("not now", Colour::kBad);
+  print_line("{}: {}", answer, fmt::format("{}", fmt::join(names_of(chosen), ", ")));
+  if (allowed && !has_spare)
+    print_line("  {}", in_colour("but some data may not survive another failure", Colour::kWarning));
+  for (const std::string& line : allowed ? verdict.outlook.lines : verdict.reasons)
+    print_line("  {}", line);
 }
 
 // The outcome of asking once. After an error, the later parts are not set.
@@ -96,17 +96,6 @@ Task<StopAttempt> ask_until_allowed(RealWorld& world, std::vector<Address> maste
   co_return attempt;
 }
 
-Task<void> print_afterwards(RealWorld& world, std::vector<Address> masters, std::vector<ServerStatus> stopping) {
-  std::vector<ServerId> ids;
-  ids.reserve(stopping.size());
-  for (const ServerStatus& server : stopping) {
-    const bool emptied = server.draining && server.chunks_left == 0;  // otherwise it may have a copy of any chunk
-    if (!emptied) ids.push_back(server.server);
-  }
-  const Survival survival = co_await ask_survival(world, std::move(masters), std::move(ids));
-  if (survival.known) print_line("the data survives at least this afterwards: {}", survival_text(survival));
-}
-
 Task<int> check_stop(RealWorld& world, std::vector<Address> masters, OkToStopArguments arguments) {
   const StopAttempt attempt = co_await ask_until_allowed(world, masters, arguments);
   const auto& [all, chosen, verdict] = attempt;
@@ -118,9 +107,7 @@ Task<int> check_stop(RealWorld& world, std::vector<Address> masters, OkToStopArg
   if (arguments.json) {
     print_json(stop_json(*chosen, *verdict));
   } else {
-    print(*chosen, verdict->reasons);
-    if (verdict->reasons.empty() && !chosen->servers.empty())
-      co_await print_afterwards(world, masters, chosen->servers);
+    print(*chosen, *verdict);
   }
   co_return verdict->reasons.empty() ? kExitOk : kExitDegraded;
 }

@@ -38,7 +38,9 @@ def a_local_cluster_is_healthy_and_says_how_little_it_survives(cluster):
 
     os.unlink(f"{mnt}/scratch")
     first = server(cluster, "chunkserver-1")["server"]
-    wait_for("the consent", lambda: "afterwards: no disk, any 1 chunkserver," in ask(cluster, "ok-to-stop", first).stdout)
+    wait_for("the consent", lambda: "at least: no disk, any 1 chunkserver," in ask(cluster, "ok-to-stop", first).stdout)
+    consent = ask(cluster, "ok-to-stop", first)
+    assert consent.returncode == 0 and consent.stdout.startswith("ok to stop: ") and "but some data may not survive" in consent.stdout, consent.stdout
     cluster.kill("chunkserver-1")
     status = survives(cluster, "the loss to count", chunkservers=1, below_goal=True, repairing=False)
     assert any("start what is down" in note for note in status["survives"]["notes"]), status

@@ -4,11 +4,13 @@
 #include <cstdlib>
 #include <fmt/core.h>
 #include <fmt/ranges.h>
+#include <iterator>
 #include <set>
 
 #include "common/base/quantity.h"
 #include "fs/admin/cluster/ask_masters.h"
 #include "fs/admin/cluster/server_names.h"
+#include "fs/admin/cluster/survival_text.h"
 
 namespace cairn {
 
@@ -235,13 +237,24 @@ Task<Result<std::vector<std::string>>> find_cut_off_servers(RealWorld& world, st
   co_return reasons;
 }
 
+// All others may have a copy of any chunk.
+std::vector<ServerId> not_emptied(const std::vector<ServerStatus>& servers) {
+  std::vector<ServerId> ids;
+  for (const ServerStatus& server : servers) {
+    if (!server.draining || server.chunks_left > 0) ids.push_back(server.server);
+  }
+  return ids;
+}
+
 }  // namespace
 
 Task<Result<AllServers>> list_all_servers(RealWorld& world, std::vector<Address> masters) {
   Result<StatusReply> status = co_await ask_masters(world, masters, StatusRequest{.sessions_max = 1}, kAskLimit);
   if (!status) co_return status.error();
   SeenGroup group = co_await look_at_masters(world, masters);
-  co_return AllServers{.servers = std::move(status->servers), .group = std::move(group)};
+  Survival survival = survival_of(status);
+  co_return AllServers{
+      .servers = std::move(status->servers), .group = std::move(group), .survival = std::move(survival)};
 }
 
 Result<StoppingServers> choose_stopping(const AllServers& all, const std::vector<std::string>& names) {
@@ -267,6 +280,30 @@ bool is_refusal_final(const AllServers& all, const StoppingServers& stopping, co
   return loss.unwritable == 0 && group.voters() - stopping.masters.size() <= group.voters() / 2;
 }
 
+StopOutlook stop_outlook(const AllServers& all, const StoppingServers& stopping, const CheckStopReply& loss,
+                         Survival without) {
+  const auto has_spare = [](const Losses& losses) { return losses.disks > 0 && losses.machines > 0; };
+  StopOutlook outlook{.data_has_spare = without.known && has_spare(without.losses), .lines = {}};
+  // The leader assumes that the servers have a copy of any chunk. But the stop was found to leave each one readable.
+  without.losses.readable = without.losses.readable || all.survival.losses.readable;
+  for (GoalLosses& apart : without.apart) {
+    apart.losses.readable = true;
+    if (apart.goal.copies() > 1 && !has_spare(apart.losses)) outlook.data_has_spare = false;
+  }
+  without.notes.clear();  // they advise starting these servers
+  MasterLosses masters = survivable_masters(all.group);
+  for (const SeenMaster& master : stopping.masters) {
+    if (all.group.votes(master) && masters.survives > 0) --masters.survives;
+  }
+  outlook.lines.push_back("during the stop, the cluster survives at least: " + survival_line(without, masters));
+  std::ranges::move(survival_notes(without), std::back_inserter(outlook.lines));
+  if (loss.takers_needed > 0 && loss.takers_left == loss.takers_needed)
+    outlook.lines.emplace_back("if one more chunkserver fails meanwhile, new data cannot be written");
+  if (!outlook.data_has_spare && all.survival.repairing)
+    outlook.lines.emplace_back("repair is still at work: it is safer to wait until 'cairn status' ends with 'healthy'");
+  return outlook;
+}
+
 Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> masters, AllServers all,
                                      StoppingServers stopping, ShowProgress show) {
   Result<CheckStopReply> loss = co_await ask_loss(world, masters, stopping.servers, std::move(show));
@@ -277,14 +314,17 @@ Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> mast
   add_reasons(verdict.loss, all.servers, verdict.reasons);
   if (const MasterStatusReply* leader = all.group.leading(); leader && leader->stalled && !stopping.servers.empty())
     verdict.reasons.emplace_back("the leading master applies no changes, so writers cannot move to other chunkservers");
+  Survival without = all.survival;
+  if (verdict.reasons.empty() && !stopping.servers.empty())
+    without = co_await ask_survival(world, masters, not_emptied(stopping.servers));
   if (stopping.masters.empty()) {
     add_unreached_masters(all.group, verdict.reasons);
-    co_return verdict;
+  } else {
+    // Last, because checking the chunks can take long.
+    const SeenGroup group = co_await probe_masters(world, std::move(masters));
+    std::ranges::move(group.reasons_against(stopping.masters, false), std::back_inserter(verdict.reasons));
   }
-  // Last, because checking the chunks can take long.
-  const SeenGroup group = co_await probe_masters(world, std::move(masters));
-  for (std::string& reason : group.reasons_against(stopping.masters, false))
-    verdict.reasons.push_back(std::move(reason));
+  if (verdict.reasons.empty()) verdict.outlook = stop_outlook(all, stopping, verdict.loss, std::move(without));
   co_return verdict;
 }
 

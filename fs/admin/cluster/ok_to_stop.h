@@ -12,6 +12,7 @@ namespace cairn {
 struct AllServers {
   std::vector<ServerStatus> servers;
   SeenGroup group;
+  Survival survival;  // now
 };
 Task<Result<AllServers>> list_all_servers(RealWorld& world, std::vector<Address> masters);
 
@@ -23,9 +24,19 @@ struct StoppingServers {
 // unknown or ambiguous. Adds the servers that stop together with the named ones.
 Result<StoppingServers> choose_stopping(const AllServers& all, const std::vector<std::string>& names);
 
+// The further failures that the cluster survives while the servers are stopped.
+struct StopOutlook {
+  bool data_has_spare = false;     // all data, except that with goal 1, survives any one more disk or machine
+  std::vector<std::string> lines;  // for people
+};
+// For a stop that is allowed. `without`: what the data survives without the stopping chunkservers.
+StopOutlook stop_outlook(const AllServers& all, const StoppingServers& stopping, const CheckStopReply& loss,
+                         Survival without);
+
 struct StopVerdict {
   CheckStopReply loss;               // the sum for all chunkservers
   std::vector<std::string> reasons;  // why they cannot stop together now; empty: they can
+  StopOutlook outlook = {};          // only if they can
 };
 Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> masters, AllServers all,
                                      StoppingServers stopping, ShowProgress show);

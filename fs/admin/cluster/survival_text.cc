@@ -37,10 +37,13 @@ std::string survival_text(const Survival& survival) {
 }
 
 std::string survival_line(const ClusterStatus& status) {
-  const std::string data = survival_text(survival_of(status.leader));
-  if (!status.leader) return data;
-  const MasterLosses masters = survivable_masters(status.group);
-  return fmt::format("{}; {} of {} master{}", data, masters.survives, masters.voters, masters.voters == 1 ? "" : "s");
+  const Survival data = survival_of(status.leader);
+  return status.leader ? survival_line(data, survivable_masters(status.group)) : survival_text(data);
+}
+
+std::string survival_line(const Survival& data, MasterLosses masters) {
+  return fmt::format("{}; {} of {} master{}", survival_text(data), masters.survives, masters.voters,
+                     masters.voters == 1 ? "" : "s");
 }
 
 std::vector<std::string> survival_notes(const Survival& survival) {

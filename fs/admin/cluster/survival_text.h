@@ -17,6 +17,7 @@ std::string losses_text(const Losses& losses);
 std::string survival_text(const Survival& survival);
 // What follows "survives: " in `cairn status`: the data, and then the masters.
 std::string survival_line(const ClusterStatus& status);
+std::string survival_line(const Survival& data, MasterLosses masters);
 // The leader's notes, and a sentence for each goal that is counted apart.
 std::vector<std::string> survival_notes(const Survival& survival);
 // What a code costs and survives in this cluster, as lines for people.

@@ -242,7 +242,7 @@ boost::json::array disks_json(ClusterId cluster, const std::vector<ServerStatus>
 }
 
 boost::json::object stop_json(const StoppingServers& chosen, const StopVerdict& verdict) {
-  const auto& [loss, reasons] = verdict;
+  const auto& [loss, reasons, outlook] = verdict;
   boost::json::array servers, masters, inodes;
   for (const ServerStatus& server : chosen.servers)
     servers.push_back({{"server", to_string(server.server)}, {"address", server.address}});
@@ -258,7 +258,9 @@ boost::json::object stop_json(const StoppingServers& chosen, const StopVerdict& 
           {"unwritable", loss.unwritable},
           {"inodes", std::move(inodes)},
           {"only_in_snapshots_or_clones", loss.unnamed},
-          {"reasons", boost::json::value_from(reasons)}};
+          {"reasons", boost::json::value_from(reasons)},
+          {"data_has_spare", outlook.data_has_spare},
+          {"outlook", boost::json::value_from(outlook.lines)}};
 }
 
 }  // namespace cairn

@@ -18,10 +18,15 @@ function stateText(server) {
   return server.state === "draining" ? `draining, ${count(server.chunks_left)} left` : server.state.replace("_", " ");
 }
 
+function verdictBadge({ ok, data_has_spare }) {
+  if (!ok) return badge("critical", "Not now");
+  return data_has_spare ? badge("healthy", "It may stop now") : badge("warning", "It may stop now, but without a spare");
+}
+
 async function showVerdict(place, id) {
   renderLoaded(place, null);
-  renderLoaded(place, await ask("ok-to-stop", { server: id }), ({ ok, reasons }) => h("div", { class: "verdict" },
-    ok ? badge("healthy", "It may stop now") : badge("critical", "Not now"), h("ul", {}, reasons.map((reason) => h("li", {}, shortAddress(reason))))));
+  renderLoaded(place, await ask("ok-to-stop", { server: id }), (verdict) => h("div", { class: "verdict" },
+    verdictBadge(verdict), h("ul", {}, [...verdict.reasons, ...verdict.outlook].map((line) => h("li", {}, shortAddress(line))))));
 }
 
 /** What the data survives before an action. */

@@ -2,7 +2,10 @@
 #include "fs/admin/cluster/master_group.h"
 
 #include <functional>
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
+#include "fs/admin/cluster/ok_to_stop.h"
 
 namespace cairn {
 namespace {
@@ -34,6 +37,31 @@ TEST(MasterGroup, SoundVotersSurviveOneLoss) {
   EXPECT_TRUE(group.reasons_against({group.masters[1]}, false).empty());
   EXPECT_FALSE(group.reasons_against({group.masters[1], group.masters[2]}, false).empty());
   EXPECT_EQ(group.shared_machine(), "");
+}
+
+TEST(MasterGroup, TheOutlookOfAStopCoversMastersWritersAndEachGoal) {
+  const Losses spare{.readable = true, .disks = 1, .chunkservers = 1, .machines = 1};
+  Survival without{.known = true, .losses = spare, .notes = {"start what is down"}};
+  AllServers all{.servers = {}, .group = sound_group(), .survival = without};
+  const StoppingServers stopping{.servers = {}, .masters = {all.group.masters[1]}};
+  StopOutlook outlook = stop_outlook(all, stopping, {}, without);
+  EXPECT_TRUE(outlook.data_has_spare);
+  EXPECT_THAT(outlook.lines, testing::ElementsAre(testing::EndsWith("any 1 disk, any 1 machine; 0 of 3 masters")));
+
+  without.apart = {{.goal = 1, .bytes = 1, .losses = {}}};
+  EXPECT_TRUE(stop_outlook(all, stopping, {}, without).data_has_spare);
+  without.apart[0].goal = 2;
+  all.survival.repairing = true;
+  outlook = stop_outlook(all, {}, {.takers_left = 2, .takers_needed = 2}, without);
+  EXPECT_FALSE(outlook.data_has_spare);
+  EXPECT_THAT(outlook.lines,
+              testing::ElementsAre(testing::EndsWith("1 of 3 masters"),
+                                   testing::EndsWith("goal 2 survives: no disk, no machine"),
+                                   testing::HasSubstr("cannot be written"), testing::HasSubstr("safer to wait")));
+
+  outlook = stop_outlook(all, stopping, {}, {.unknown_because = "the leader is new"});
+  EXPECT_FALSE(outlook.data_has_spare);
+  EXPECT_THAT(outlook.lines.at(0), testing::HasSubstr("not known"));
 }
 
 TEST(MasterGroup, AVoterThatDoesNotAdvanceNeverCounts) {
