@@ -3,6 +3,7 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <memory>
 #include <optional>
 #include <string>
 #include <sys/stat.h>
@@ -12,10 +13,12 @@
 
 #include <CLI/CLI.hpp>
 
+#include "chunkserver/agent/disk_facts.h"
 #include "chunkserver/agent/disks_below.h"
 #include "chunkserver/server.h"
 #include "chunkserver/servers_by_label.h"
 #include "chunkserver/store/data_folders.h"
+#include "chunkserver/store/identity.h"
 #include "common/base/build_info.h"
 #include "common/base/config.h"
 #include "common/base/log.h"
@@ -26,6 +29,7 @@
 #include "common/runtime/posix_disk.h"
 #include "common/runtime/real_world.h"
 #include "common/runtime/resource_limits.h"
+#include "common/runtime/storage_below.h"
 #include "common/runtime/task_group.h"
 #include "common/tls/tls_settings.h"
 
@@ -186,7 +190,12 @@ Task<int> live(RealWorld& world, Settings all, std::shared_ptr<Credentials> cred
   ChunkServerSettings& settings = all.server;
   Promise<int> ended(world.executor());
   settings.store.watched = true;
-  settings.disk_facts = facts_of_disk;
+  // The servers and their pools share `health`, which outlives their restarts.
+  settings.disk_facts = [&disk = world.disk(), health = std::make_shared<DiskHealth>()](const std::string& folder) {
+    const Result<std::optional<StoreIdentity>> identity = read_identity(disk, folder);
+    const std::string index = identity && *identity ? (*identity)->index : "";
+    return health->facts(storage_below(folder).disks.names, storage_below(index).disks.names);
+  };
   settings.disks_below = find_disks_below;
   if (credentials)
     settings.on_revoked = [credentials](std::vector<RevokedName> revoked) {

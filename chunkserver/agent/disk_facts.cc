@@ -4,49 +4,24 @@
 #include <array>
 #include <cctype>
 #include <cstdio>
-#include <filesystem>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <fstream>
 #include <iterator>
 #include <string_view>
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
+
+#include "common/proto/disk_state.h"
+#include "common/runtime/storage_below.h"
 
 namespace cairn {
 
 namespace {
 
-// The sysfs directory of the whole disk below `folder`, looking through partitions, encryption and logical volumes. For
-// a RAID, that of the array. Empty if there is none.
-std::filesystem::path disk_in_sysfs(const std::string& folder) {
-  struct stat st{};
-  if (::stat(folder.c_str(), &st) != 0) return {};
-  std::error_code failed;
-  std::filesystem::path path =
-      std::filesystem::canonical(fmt::format("/sys/dev/block/{}:{}", major(st.st_dev), minor(st.st_dev)), failed);
-  while (!failed) {
-    std::filesystem::directory_iterator below(path / "slaves", failed);
-    if (failed || below == std::filesystem::directory_iterator()) break;
-    const std::filesystem::path first = below->path();
-    below.increment(failed);
-    if (failed || below != std::filesystem::directory_iterator()) break;  // several disks: a RAID
-    path = std::filesystem::canonical(first, failed);
-  }
-  if (path.empty()) return {};
-  return std::filesystem::exists(path / "partition", failed) ? path.parent_path() : path;
-}
-
-std::string first_line(const std::filesystem::path& path) {
-  std::ifstream file(path);
-  std::string line;
-  std::getline(file, line);
-  line.erase(line.find_last_not_of(' ') + 1);
-  return line;
-}
-
-std::string output_of(const std::string& command) {
+// Empty if the name is not safe in a command line.
+std::string ask_smartctl(const std::string& device) {
   std::string output;
-  std::FILE* pipe = ::popen(command.c_str(), "re");
+  if (!std::ranges::all_of(device, [](unsigned char c) { return std::isalnum(c) || c == '-'; })) return output;
+  std::FILE* pipe = ::popen(("smartctl --health /dev/" + device + " 2>/dev/null").c_str(), "re");
   if (pipe == nullptr) return output;
   std::array<char, 4096> part{};
   while (size_t size = std::fread(part.data(), 1, part.size(), pipe))
@@ -55,38 +30,79 @@ std::string output_of(const std::string& command) {
   return output;
 }
 
+// `text` begins with the verdict. A SCSI disk names the cause there. For NVMe, each cause has a line below it.
+bool is_only_temperature(std::string_view text) {
+  if (text.starts_with("warning - specified temperature exceeded")) return true;
+  constexpr std::string_view kNvme = "failed!\n- temperature is above or below threshold\n";
+  return text.starts_with(kNvme) && !text.substr(kNvme.size()).starts_with("- ");
+}
+
 }  // namespace
 
 std::string smart_health(const std::string& output) {
   for (std::string_view before : {"self-assessment test result: ", "SMART Health Status: "}) {
     const size_t at = output.find(before);
     if (at == std::string::npos) continue;
-    const size_t begin = at + before.size();
-    std::string said = output.substr(begin, output.find('\n', begin) - begin);
-    std::ranges::transform(said, said.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-    return said == "ok" ? "passed" : said;
+    std::string text = output.substr(at + before.size());
+    std::ranges::transform(text, text.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    if (is_only_temperature(text)) return kSmartTemperature;
+    text = text.substr(0, text.find('\n'));
+    return text == "ok" ? "passed" : text;
   }
   return {};
 }
 
-std::string smart_of_disk(const std::string& name, const std::filesystem::path& reports) {
-  if (std::ifstream report(reports / name); report) {
-    return smart_health(std::string(std::istreambuf_iterator<char>(report), {}));
+// storage_below() names an NVMe disk after its first namespace, which need not exist. All report the same health.
+std::string DiskHealth::block_device(const std::string& disk) const {
+  std::error_code failed;
+  if (!disk.starts_with("nvme") || std::filesystem::exists(block_ / disk, failed)) return disk;
+  const std::string stem = disk.substr(0, disk.rfind('n') + 1);
+  std::filesystem::directory_iterator device(block_, failed);
+  for (; !failed && device != std::filesystem::directory_iterator(); device.increment(failed)) {
+    if (std::string name = device->path().filename(); name.starts_with(stem)) return name;
   }
-  return smart_health(output_of("smartctl --health /dev/" + name + " 2>/dev/null"));
+  return disk;
 }
 
-DiskFacts facts_of_disk(const std::string& folder) {
-  DiskFacts facts;
-  const std::filesystem::path disk = disk_in_sysfs(folder);
-  const std::string name = disk.filename().string();
-  const bool sound =
-      !name.empty() && std::ranges::all_of(name, [](unsigned char c) { return std::isalnum(c) || c == '-'; });
-  if (!sound) return facts;
-  const std::string model = first_line(disk / "device/model");
-  facts.device = model.empty() ? name : name + ", " + model;
-  facts.smart = smart_of_disk(name, kDiskReports);
-  return facts;
+std::string DiskHealth::description(const std::string& device) const {
+  std::string model = text_in_sysfs(block_ / device / "device/model");
+  model.erase(model.find_last_not_of(' ') + 1);
+  return model.empty() ? device : device + ", " + model;
+}
+
+std::string DiskHealth::verdict(const std::string& device) {
+  std::ifstream report(reports_ / device);
+  const std::string now =
+      smart_health(report ? std::string(std::istreambuf_iterator<char>(report), {}) : ask_smartctl(device));
+  const std::string key = description(device);
+  const std::scoped_lock lock(mutex_);
+  std::string& bad = bad_[key];
+  const SmartVerdict kind = smart_verdict(now);
+  if (kind != SmartVerdict::kUnknown) bad = kind == SmartVerdict::kPassed ? "" : now;
+  return bad.empty() ? now : bad;
+}
+
+DiskFacts DiskHealth::facts(const std::vector<std::string>& of_data, const std::vector<std::string>& of_index) {
+  if (of_data.empty()) return {};
+  std::vector<std::string> devices;
+  for (const std::string& disk : of_data)
+    devices.push_back(block_device(disk));
+  const std::string name = devices.size() == 1 ? description(devices[0]) : fmt::to_string(fmt::join(devices, " + "));
+  for (const std::string& disk : of_index) {
+    if (std::ranges::count(of_data, disk) == 0) devices.push_back(block_device(disk));
+  }
+  if (devices.size() == 1) return {name, verdict(devices[0])};
+
+  std::map<SmartVerdict, std::vector<std::string>> by_kind;
+  for (size_t i = 0; i < devices.size(); ++i) {
+    std::string text = verdict(devices[i]);
+    if (i >= of_data.size() && smart_verdict(text) == SmartVerdict::kFailing) text.insert(0, kSmartOfIndex);
+    by_kind[smart_verdict(text)].push_back(fmt::format("{} on {}", text.empty() ? "unknown" : text, devices[i]));
+  }
+  const auto& [worst, texts] = *by_kind.rbegin();
+  if (worst == SmartVerdict::kPassed) return {name, "passed"};
+  if (worst == SmartVerdict::kUnknown && by_kind.size() == 1) return {name, ""};
+  return {name, fmt::to_string(fmt::join(texts, ", "))};
 }
 
 }  // namespace cairn

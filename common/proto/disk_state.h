@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "common/proto/messages.h"
 
@@ -22,9 +23,25 @@ inline DiskState disk_state(const DiskReport& disk) {
   return disk.state == "failed" ? DiskState::kFailed : DiskState::kUnknown;
 }
 
-// ATA and NVMe disks report "failed!", but SCSI disks name the cause instead.
-inline bool fails_smart(const DiskReport& disk) {
-  return !disk.smart.empty() && !disk.smart.starts_with("passed") && !disk.smart.starts_with("unknown");
+// From best to worst.
+enum class SmartVerdict : uint8_t {
+  kPassed,
+  kUnknown,
+  kTemperature,   // the disk is too warm or too cold, and reports nothing else
+  kIndexFailing,  // only a disk of store.index fails
+  kFailing,
+};
+
+// Beginnings of DiskReport::smart. Masters up to 0.6.0 take both for kFailing.
+inline constexpr const char* kSmartTemperature = "temperature out of range";
+inline constexpr const char* kSmartOfIndex = "index disk ";
+
+// Any other text is a failure: ATA and NVMe disks report "failed!", but SCSI disks name the cause instead.
+inline SmartVerdict smart_verdict(std::string_view smart) {
+  if (smart.starts_with("passed")) return SmartVerdict::kPassed;
+  if (smart.empty() || smart.starts_with("unknown")) return SmartVerdict::kUnknown;
+  if (smart.starts_with(kSmartTemperature)) return SmartVerdict::kTemperature;
+  return smart.starts_with(kSmartOfIndex) ? SmartVerdict::kIndexFailing : SmartVerdict::kFailing;
 }
 
 }  // namespace cairn

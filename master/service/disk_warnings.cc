@@ -92,10 +92,21 @@ void add_shared(std::vector<Warning>& out, const std::vector<ServerStatus>& serv
 void add_failing(std::vector<Warning>& out, const ServerStatus& server) {
   for (const DiskReport& disk : server.space.disks) {
     const DiskState state = disk_state(disk);
-    if (!fails_smart(disk) || state == DiskState::kFailed || state == DiskState::kEmpty) continue;
-    out.push_back(make_warning(WarningCode::kDiskFailing,
-                               fmt::format("the disk below {} of chunkserver {} may fail soon (SMART: {})", disk.folder,
-                                           server.address, disk.smart)));
+    if (state == DiskState::kFailed || state == DiskState::kEmpty) continue;
+    const auto warn = [&](const char* subject, const char* problem, const char* remedy) {
+      const std::string text = fmt::format("{} {} of chunkserver {} {} (SMART: {})", subject, disk.folder,
+                                           server.address, problem, disk.smart);
+      out.push_back(make_warning(WarningCode::kDiskFailing, text, remedy));
+    };
+    const SmartVerdict verdict = smart_verdict(disk.smart);
+    if (verdict == SmartVerdict::kFailing) {
+      warn("the disk below", "may fail soon", "");
+    } else if (verdict == SmartVerdict::kIndexFailing) {
+      warn("the disk with the index of", "may fail soon",
+           "set store.index to a directory on other flash, and restart the chunkserver");
+    } else if (verdict == SmartVerdict::kTemperature) {
+      warn("a disk of", "is too warm or too cold", "check its cooling; 'smartctl -a' shows its temperature");
+    }
   }
 }
 

@@ -7,7 +7,7 @@ import stat
 import subprocess
 
 from local_cluster import PATIENCE, main, run
-from support.hosts import Manual, hide_other_mounts
+from support.hosts import SOURCE, Manual, hide_other_mounts
 
 BUILD = os.environ["CAIRN_BUILD_DIR"]
 FSTAB_GENERATOR = "/lib/systemd/system-generators/systemd-fstab-generator"
@@ -136,6 +136,35 @@ def disks_are_asked_about_their_health(cluster):
         assert f"/dev/{disk}" in text and "FAILED!" in text, text
 
 
+def a_report_without_a_verdict_keeps_a_bad_one(cluster):
+    """The script sees one disk, in a mount namespace with its own /sys/block."""
+    top = os.path.join(cluster.folder, "health")
+    for directory in ("block/sdx/device", "reports"):
+        os.makedirs(f"{top}/{directory}")
+    with open(f"{top}/smartctl", "w") as f:
+        f.write('#!/bin/sh\necho "$ANSWER"\nexit 2\n')
+    os.chmod(f"{top}/smartctl", 0o755)
+    script = os.path.join(SOURCE, "deploy/systemd/cairn-disk-health")
+
+    def stored(answer, model="old"):
+        with open(f"{top}/block/sdx/device/model", "w") as f:
+            print(model, file=f)
+        run(["unshare", "--mount", "sh", "-ec", 'mount --bind "$0/block" /sys/block; sh "$1"', top, script],
+            env={"PATH": f"{top}:{os.environ['PATH']}", "RUNTIME_DIRECTORY": f"{top}/reports", "ANSWER": answer})
+        assert os.listdir(f"{top}/reports") == ["sdx"]
+        with open(f"{top}/reports/sdx") as f:
+            return f.read()
+
+    ata, scsi, asleep = "SMART overall-health self-assessment test result: ", "SMART Health Status: ", "Device is in STANDBY mode"
+    for bad, good in ((ata + "FAILED!", ata + "PASSED"), (scsi + "HARDWARE IMPENDING FAILURE", scsi + "OK")):
+        for answer in (bad, asleep, ata + "UNKNOWN!"):
+            assert bad in stored(answer), answer
+        assert good in stored(good)
+        assert good not in stored(asleep)
+        assert bad in stored(bad)
+        assert bad not in stored(asleep, model="new")
+
+
 def mount_finds_its_helper(cluster):
     """In a mount namespace with its own /sbin, because mount(8) searches for helpers only there."""
     prefix = installed(cluster)
@@ -169,5 +198,5 @@ def mount_finds_its_helper(cluster):
 
 hide_other_mounts()
 main([everything_is_installed, each_commit_is_a_version_of_its_own, systemd_takes_the_units, disks_are_asked_about_their_health,
-      mount_finds_its_helper, services_wait_for_the_manuals_line_in_fstab,
+      a_report_without_a_verdict_keeps_a_bad_one, mount_finds_its_helper, services_wait_for_the_manuals_line_in_fstab,
       the_mount_unit_lets_the_boot_continue_and_stops_before_all_servers])

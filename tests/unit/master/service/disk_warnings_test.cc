@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "common/base/units.h"
+#include "common/proto/warnings.h"
 
 namespace cairn {
 namespace {
@@ -111,6 +112,18 @@ TEST(DiskWarnings, ABadSmartVerdictIsAWarningUntilTheDiskIsEmpty) {
   EXPECT_THAT(warnings("ok", "failed!"), ElementsAre(Field(&Warning::code, "disk_failing")));
   EXPECT_THAT(warnings("draining", "hardware impending failure"), ElementsAre(Field(&Warning::text, HasSubstr("/1"))));
   EXPECT_THAT(warnings("empty", "failed!"), IsEmpty());
+}
+
+TEST(DiskWarnings, TheRemedyFitsTheSmartVerdict) {
+  const auto sentence = [](const char* smart) {
+    ServerStatus a = server("a", 50 * kGiB);
+    a.space.disks = {{.folder = "/1", .state = "ok", .smart = smart}};
+    return sentence_of(disk_warnings({a}, 1, 1).at(0));
+  };
+  const auto replaces = HasSubstr("replace the disk");
+  EXPECT_THAT(sentence("failed! on sdy"), ::testing::AllOf(HasSubstr("sdy"), replaces));
+  EXPECT_THAT(sentence("temperature out of range"), ::testing::AllOf(HasSubstr("cooling"), ::testing::Not(replaces)));
+  EXPECT_THAT(sentence("index disk failed! on sdy"), HasSubstr("store.index"));
 }
 
 }  // namespace
