@@ -1,4 +1,4 @@
-// Stores and logs from before trash, snapshots and quotas.
+// Stores and logs of earlier releases. Masters of different releases must compute the same state from one log.
 #include "tests/unit/master/namespace/released_log.h"
 #include "tests/unit/master/namespace/trees_fixture.h"
 
@@ -45,6 +45,51 @@ TEST_F(Upgrade, OldStoresGetSnapshotsAndAccountsOnceTheirNamesAreIndexed) {
   leader.finish_work();
   EXPECT_EQ(difference(before, copy_of(top)), "");
   EXPECT_TRUE(account(kRootInode).usage == Usage{.directories = 1});
+}
+
+using ReleasedTrees = TreesTest;
+
+// Stored replies are part of the state, so the words of an error count, too. A change of this log needs a new hash from
+// release 0.6.0.
+TEST_F(ReleasedTrees, ALogOfLevel12LeadsToTheSameRecordsAsInThatRelease) {
+  upgrade();
+  ASSERT_TRUE(leader.tell(KeepRemovedLinks{}) && leader.tell(KeepRemovedSettings{}));
+  const std::unique_ptr<Random> random = make_seeded_random(6);
+  std::vector<InodeId> directories{d}, files{written(d, "first")};
+  uint64_t hash = 0;
+  for (int step = 0; step < 1500; ++step) {
+    const InodeId from = directories[random->below(directories.size())];
+    const InodeId to = directories[random->below(directories.size())];
+    const InodeId inode = files[random->below(files.size())];
+    const std::string name = std::to_string(random->below(4)), new_name = std::to_string(random->below(4));
+    const User user = std::array{kAdmin, kAdmin, kOwner, kStranger}[random->below(4)];
+    const uint64_t variant = random->below(3);
+    const bool folder = variant == 0 && directories.size() < 12;
+    const CreateOp create{.parent = from, .name = name, .type = folder ? FileType::kDirectory : FileType::kRegular};
+    const MetaOp ops[] = {
+        create,
+        create,
+        LinkOp{inode, to, name},
+        UnlinkOp{.parent = from, .name = name, .by = kOwner.uid},
+        RmdirOp{from, name},
+        RenameOp{from, name, to, new_name},
+        CloneRangeOp{files.front(), 0, inode, 0, 4096},
+        SetGoalOp{.inode = inode, .goal = Goal{static_cast<uint8_t>(1 + variant)}},
+        SetTreeOp{.directory = from, .trash_ms = variant * 20'000, .user = user},
+        RestoreTrashOp{.directory = d, .inode = inode, .new_parent = to, .new_name = name, .user = user},
+        SnapshotOp{.directory = from, .name = name, .user = user, .lock_ms = variant * 3000},
+        SnapshotOp{.directory = from, .name = name, .remove = true, .user = user},
+        SetQuotaOp{.directory = from, .limits = Limits{}, .remove = variant == 0, .user = user},
+        SetChangeListOp{from, variant != 0, 0, kMiB, user, 100 * kMiB}};
+    const uint64_t choice = random->below(std::size(ops));
+    const Result<MutationReply> done = leader.ask<MutationReply>(leader.mutation(session, ops[choice]));
+    if (done && choice < 2) (folder ? directories : files).push_back(done->attributes.inode);
+    hash = hash * 31 + leader.hash();
+    if (step % 25 != 0) continue;
+    leader.tick(100);
+    tend();
+  }
+  EXPECT_EQ(hash, 15565734499355724553U);
 }
 
 }  // namespace
