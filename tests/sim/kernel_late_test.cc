@@ -1,5 +1,5 @@
-// The kernel applies the size in an answer to LINK or SETATTR even if it has received a newer size since. These tests
-// delay the threads that apply such answers.
+// The kernel may apply the size in an answer although the file has grown since. It always does so for LINK and SETATTR.
+// These tests delay the threads that apply such answers.
 #include <algorithm>
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -146,6 +146,25 @@ TEST_F(LateAnswers, ALookupBringsNoSizeThatAChmodWouldUndo) {
     ASSERT_TRUE(has_returned(changed));
     EXPECT_EQ("aaaaaaaa", read(0, ours)) << i;
   }
+}
+
+// After a new size in an answer, Linux waits for a READ of the last page, and then clears the page past that size. The
+// READ may have brought newer data.
+TEST_F(LateAnswers, NoAnswerExtendsAnOpenFile) {
+  start({settings(), settings()});
+  const SimKernel::FilePtr theirs = open(1, "/x");
+  write(1, theirs, 0, "aaaa");
+  ASSERT_EQ(0, run(1, kernel(1).link("/x", "/link")));
+  const SimKernel::FilePtr ours = open(0, "/x", O_RDONLY);
+  ASSERT_EQ("aaaa", read(0, ours));
+  write(1, theirs, 4, "aaaa");
+  ASSERT_EQ(0, run(1, kernel(1).close(theirs)));
+  cluster_->simulator().run_for(10s);  // until lookups bring leases again
+  EXPECT_EQ(4U, run(0, kernel(0).hold("/link")).value->size);
+  const uint64_t ignored = SimKernel::put_away(ours);
+  EXPECT_EQ(8U, run(0, kernel(0).fstat(ours)).value.size);
+  EXPECT_EQ(ignored + 1, SimKernel::put_away(ours));
+  EXPECT_EQ(8U, ours->inode->size);
 }
 
 TEST_F(LateAnswers, RepeatedChmodsAndAppendsDelayAStatOnlyBriefly) {

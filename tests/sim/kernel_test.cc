@@ -259,24 +259,6 @@ TEST_F(Kernels, AMappingHasTheSizeThatFstatHasReturned) {
   }
 }
 
-// An answer with a new size would wait for the last page, and then clear what its READ has brought past that size.
-TEST_F(Kernels, AStatDuringAReadOfTheLastPageClearsNothing) {
-  start(settings());
-  for (int i = 0; i < 40; ++i) {
-    const std::string path = "/x" + std::to_string(i);
-    const SimKernel::FilePtr theirs = open(1, path);
-    write(1, theirs, 0, "aaaa");
-    const SimKernel::FilePtr ours = open(0, path, O_RDONLY);
-    write(1, theirs, 4, "bbbb");
-    const auto asked = begin(0, i % 2 == 0 ? kernel(0).fstat(ours) : kernel(0).stat(path));
-    cluster_->simulator().run_for(i * 100us);
-    const auto loaded = begin(0, kernel(0).load(ours, 0, 4));
-    write(1, theirs, 8, "cccc");
-    ASSERT_TRUE(cluster_->simulator().run_until([&] { return asked->has_value() && loaded->has_value(); }, 2s));
-    EXPECT_EQ("aaaabbbbcccc", read(0, ours)) << i;
-  }
-}
-
 // A notice would make the kernel ignore the answer with the new mode.
 TEST_F(Kernels, AGrowingFileGetsItsNewMode) {
   start(settings());
