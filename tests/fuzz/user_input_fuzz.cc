@@ -58,7 +58,7 @@ void dump(std::string_view bytes) {
 
 // Positions and watches share this reader, so that the first bytes in the corpus keep their meaning.
 void token(std::string_view text) {
-  std::set<uint64_t> watches;
+  std::vector<uint64_t> watches;
   add_watches(text, 1, watches);
   (void)parse_replay_request(std::as_bytes(std::span(text)));
   if (const std::optional<WatchPosition> position = parse_position(text))

@@ -5,6 +5,7 @@ import ctypes
 import fcntl
 import os
 import random
+import select
 import signal
 import struct
 import subprocess
@@ -244,6 +245,30 @@ def moves_keep_their_events_without_cached_parents(cluster):
             watcher.until(event, PATIENCE)
 
 
+def fanotify_is_heard_and_hidden_watchers_are_logged_once(cluster):
+    writer, mount = start_pair(cluster)
+    libc = ctypes.CDLL(None)
+    reports_names, add, create = 0xc00, 1, 0x100
+    listener = libc.fanotify_init(reports_names, os.O_RDONLY)
+    if libc.fanotify_mark(listener, add, ctypes.c_uint64(create), AT_FDCWD, mount.path.encode()) == 0:
+        write(f"{writer}/saved")
+        assert select.select([listener], [], [], PATIENCE)[0] and b"saved" in os.read(listener, 4096)
+    else:
+        print("        fanotify with names needs Linux 6.8 on FUSE")
+    if listener >= 0:
+        os.close(listener)
+
+    path = f"{cluster.folder}/limited"
+    os.mkdir(path)
+    cluster.mounts.append(path)
+    run(["setpriv", "--bounding-set=-sys_ptrace", CAIRN, "mount", cluster.masters(), path, "-o", "inotify"])
+    limited = Mount(cluster, "limited", watchdog=cluster.mount_pids(path)["guardian_pid"])
+    wait_for("the warning", lambda: write(f"{writer}/f") or limited.events("mount.inotify_hidden_watches"))
+    write(f"{writer}/g")
+    wait_for("the next search", lambda: cluster.metrics(path)["cairn_mount_replays_waiting"] == 0)
+    assert len(limited.events("mount.inotify_hidden_watches")) == 1
+
+
 def the_option_says_what_it_needs(cluster):
     plain, = start(cluster)
     os.mkdir(f"{plain}/t")
@@ -275,4 +300,5 @@ def the_option_says_what_it_needs(cluster):
 if __name__ == "__main__":
     main([events_are_those_of_local_changes, programs_keep_their_names_and_mounts, no_replay_reaches_the_tree_through_kills_and_remounts,
           a_list_that_returns_repeats_no_events, a_watch_needs_no_cached_parents_and_no_rights_of_root, moves_keep_their_events_without_cached_parents,
-          a_root_that_only_leads_to_an_export_is_not_silent, the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)
+          a_root_that_only_leads_to_an_export_is_not_silent, fanotify_is_heard_and_hidden_watchers_are_logged_once,
+          the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)

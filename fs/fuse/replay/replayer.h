@@ -51,7 +51,7 @@ class Replayer {
 
   // One at a time. Fails only if the replayer cannot work: the mount sees itself what has become of the call.
   virtual Task<Result<void>> call(ReplayCall call) = 0;
-  // The inodes that programs watch. One at a time.
+  // The inodes that programs watch, once per watcher. One at a time.
   virtual Task<Result<std::vector<InodeId>>> find_watched() = 0;
   // Makes both fail, also if they are under way.
   virtual void stop() = 0;

@@ -25,10 +25,11 @@ void send_to_mount(char letter, std::string_view rest) {
 }
 
 Result<void> send_watches(uint32_t device_minor) {
-  const Result<std::set<uint64_t>> watched = scan_watches(device_minor);
-  if (!watched) return watched.error();
-  std::string part;
-  for (const uint64_t inode : *watched) {
+  const Result<WatchScan> scan = scan_watches(device_minor);
+  if (!scan) return scan.error();
+  const uint64_t refused_process = scan->refused_process;
+  std::string part(bytes_of_record(refused_process));
+  for (const uint64_t inode : scan->inodes) {
     part += bytes_of_record(inode);
     if (part.size() >= helper_protocol::kMessageBytesMax / 2)
       send_to_mount(helper_protocol::kPart, std::exchange(part, {}));

@@ -20,7 +20,7 @@ inline constexpr char kAsksForId = '?';
 
 // Ticket, mountpoint, its minor device number, ReplayCall::Kind as a digit, and the directory and name of both paths.
 inline constexpr char kCall = 'c';
-// The mount's minor device number. Each part has inode numbers (u64).
+// The mount's minor device number. The parts have numbers (u64): WatchScan::refused_process, and then the inodes.
 inline constexpr char kScan = 's';
 inline constexpr char kPart = 'p';
 inline constexpr char kEnd = 'e';

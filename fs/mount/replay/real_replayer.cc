@@ -3,9 +3,11 @@
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/mman.h>
+#include <unistd.h>
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/log.h"
 #include "common/base/random.h"
 #include "fs/client/state/state_memory.h"
 #include "fs/mount/replay/helper_protocol.h"
@@ -86,8 +88,16 @@ Task<Result<std::vector<InodeId>>> RealReplayer::find_watched() {
   std::string order = order_of(helper_protocol::kScan, {std::to_string(minor_)});
   const Result<std::string> numbers = co_await scanner_.ask(std::move(order));
   if (!numbers) co_return numbers.error();
+  std::string_view rest = *numbers;
+  // For an ordinary user, other users' processes are always closed.
+  const auto refused_process = take_from_record<uint64_t>(rest);
+  if (refused_process != 0 && ::geteuid() == 0 && !std::exchange(has_logged_refusal_, true)) {
+    log_warning("mount.inotify_hidden_watches", "pid={} reason={}", refused_process,
+                quoted("the mount may not search this process and perhaps others for watches, so they get no events: "
+                       "give it CAP_SYS_PTRACE, or use -o inotify=all"));
+  }
   std::vector<InodeId> watched;
-  for (std::string_view rest = *numbers; !rest.empty();)
+  while (!rest.empty())
     watched.emplace_back(take_from_record<uint64_t>(rest));
   co_return watched;
 }

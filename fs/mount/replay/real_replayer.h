@@ -34,6 +34,7 @@ class RealReplayer final : public Replayer {
   const OwnedFile own_lock_file_;
   const int lock_file_;
   uint32_t minor_ = 0;
+  bool has_logged_refusal_ = false;
   std::set<uint32_t> known_;  // the processes that may have a lock
   HelperProcess replayer_;
   HelperProcess scanner_;

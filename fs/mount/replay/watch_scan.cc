@@ -2,8 +2,10 @@
 
 #include <array>
 #include <cerrno>
+#include <climits>
 #include <filesystem>
 #include <fstream>
+#include <optional>
 #include <ranges>
 #include <string>
 #include <unistd.h>
@@ -14,6 +16,7 @@ namespace cairn {
 namespace {
 
 constexpr int kHexadecimal = 16;
+constexpr uint64_t kFanotifyReportsHandles = 0x600;  // FAN_REPORT_FID and FAN_REPORT_DIR_FID
 
 // Returns the errno that has ended the listing, or 0.
 int each_entry(const std::filesystem::path& directory, const auto& visit) {
@@ -24,46 +27,61 @@ int each_entry(const std::filesystem::path& directory, const auto& visit) {
   return failed.value();
 }
 
-bool is_watcher(const std::filesystem::path& descriptor) {
-  std::array<char, 32> target{};
-  const ssize_t bytes = ::readlink(descriptor.c_str(), target.data(), target.size());
-  const std::string_view text(target.data(), bytes > 0 ? static_cast<size_t>(bytes) : 0);
-  return text == "anon_inode:inotify";
+int each_process(const auto& visit) {
+  return each_entry("/proc", [&](const std::filesystem::path& process) {
+    if (leading_number<uint32_t>(process.filename().native()) != 0) visit(process);
+  });
+}
+
+// No value after an error, which errno then has.
+std::optional<std::string> target_of_link(const std::filesystem::path& link) {
+  std::array<char, PATH_MAX> target;
+  const ssize_t bytes = ::readlink(link.c_str(), target.data(), target.size());
+  if (bytes < 0) return std::nullopt;
+  return std::string(target.data(), static_cast<size_t>(bytes));
 }
 
 }  // namespace
 
-// A line is like "inotify wd:1 ino:2a sdev:4b mask:fce". The major number of a FUSE mount is 0.
-void add_watches(std::string_view fdinfo, uint32_t device_minor, std::set<uint64_t>& inodes) {
+// A line is like "inotify wd:1 ino:2a sdev:4b mask:fce" or "fanotify ino:2a sdev:4b mflags:0 mask:2". The major number
+// of a FUSE mount is 0. A fanotify listener that gets descriptors does not count, because it cannot open ghosts.
+void add_watches(std::string_view fdinfo, uint32_t device_minor, std::vector<uint64_t>& inodes) {
   for (const auto part : std::views::split(fdinfo, '\n')) {
     const std::string_view line(part);
     const auto number_after = [line](std::string_view key) {
       const size_t at = line.find(key);
       return at == std::string_view::npos ? 0 : leading_number<uint64_t>(line.substr(at + key.size()), kHexadecimal);
     };
-    if (number_after(" sdev:") == device_minor && number_after(" ino:") != 0) inodes.insert(number_after(" ino:"));
+    if (line.starts_with("fanotify flags:") && (number_after(" flags:") & kFanotifyReportsHandles) == 0) return;
+    if (number_after(" sdev:") == device_minor && number_after(" ino:") != 0) inodes.push_back(number_after(" ino:"));
   }
 }
 
-// Other errors than a shortage are normal, because processes come and go.
-Result<std::set<uint64_t>> scan_watches(uint32_t device_minor) {
-  std::set<uint64_t> inodes;
+// Other errors than a shortage are normal, because processes come and go. A process that has just ended gives EACCES.
+Result<WatchScan> scan_watches(uint32_t device_minor) {
+  WatchScan found;
   int shortage = 0;
-  const auto check = [&shortage](int error) {
+  const auto check = [&](int error, const std::filesystem::path& process) {
     if (error == EMFILE || error == ENFILE || error == ENOMEM) shortage = error;
+    if ((error == EACCES || error == EPERM) && found.refused_process == 0 && ::access(process.c_str(), F_OK) == 0)
+      found.refused_process = leading_number<uint32_t>(process.filename().native());
   };
-  check(each_entry("/proc", [&](const std::filesystem::path& process) {
-    if (leading_number<uint32_t>(process.filename().native()) == 0) return;
-    check(each_entry(process / "fd", [&](const std::filesystem::path& descriptor) {
-      if (!is_watcher(descriptor)) return;
+  const auto scan_process = [&](const std::filesystem::path& process) {
+    const auto scan_descriptor = [&](const std::filesystem::path& descriptor) {
+      const std::optional<std::string> target = target_of_link(descriptor);
+      if (!target) check(errno, process);
+      if (target != "anon_inode:inotify" && target != "anon_inode:[fanotify]") return;
       std::ifstream file(process / "fdinfo" / descriptor.filename());
-      if (!file) check(errno);
-      for (std::string line; std::getline(file, line);)
-        add_watches(line, device_minor, inodes);
-    }));
-  }));
+      if (!file) check(errno, process);
+      std::string fdinfo;
+      std::getline(file, fdinfo, '\0');
+      add_watches(fdinfo, device_minor, found.inodes);
+    };
+    check(each_entry(process / "fd", scan_descriptor), process);
+  };
+  check(each_process(scan_process), {});
   if (shortage != 0) return errno_error("the search for watches in /proc", {shortage, std::generic_category()});
-  return inodes;
+  return found;
 }
 
 }  // namespace cairn

@@ -57,12 +57,20 @@ TEST(ReplayedCallsTest, NeverReachAnotherFilesystem) {
 }
 
 TEST(WatchScanTest, FindsTheWatchesOfOneMount) {
-  std::set<uint64_t> inodes;
+  std::vector<uint64_t> inodes;
   add_watches(
       "pos:\t0\nino:\t1057\ninotify wd:2 ino:2a sdev:4b mask:fce\ninotify wd:1 ino:7 sdev:80004b mask:2\n"
       "inotify wd:3 ino:ff sdev:4b mask:2",
       0x4b, inodes);
-  EXPECT_EQ(inodes, (std::set<uint64_t>{0x2a, 0xff}));
+  EXPECT_EQ(inodes, (std::vector<uint64_t>{0x2a, 0xff}));
+}
+
+TEST(WatchScanTest, FindsOnlyFanotifyListenersThatOpenNoFiles) {
+  std::vector<uint64_t> inodes;
+  add_watches("fanotify flags:c01 event-flags:0\nfanotify ino:2a sdev:4b mflags:0 mask:102 ignored_mask:0", 0x4b,
+              inodes);
+  add_watches("fanotify flags:1 event-flags:8000\nfanotify ino:7 sdev:4b mflags:0 mask:2 ignored_mask:0", 0x4b, inodes);
+  EXPECT_EQ(inodes, std::vector<uint64_t>{0x2a});
 }
 
 TEST(WatchScanTest, FailsWithoutDescriptors) {
