@@ -91,6 +91,23 @@ TEST_F(Replays, WaitForTheEndOfABurst) {
   EXPECT_EQ(replayed().size(), kBurstLength);
 }
 
+TEST_F(Replays, WaitForABurstThatIsSlowAndContinuesInANewDirectory) {
+  const auto create = [this](const std::string& path, Duration pause) {
+    ASSERT_EQ(0, run(0, kernel(0).mkdir(path)));
+    cluster_->simulator().run_for(pause);
+  };
+  for (int number = 0; number < 30; ++number)
+    create("/d/early" + std::to_string(number), 20ms);
+  EXPECT_LE(kernel(1).take_replayed().size(), 20U);
+  create("/d/tree", 0ms);
+  for (int number = 0; number < 100; ++number)
+    create("/d/tree/" + std::to_string(number), 20ms);
+  EXPECT_EQ(kernel(1).take_replayed(), Kinds());
+  for (int number = 100; number < 250; ++number)
+    create("/d/tree/" + std::to_string(number), 20ms);
+  EXPECT_FALSE(kernel(1).take_replayed().empty());  // no burst delays events for more than 5 s
+}
+
 TEST_F(Replays, SkipOwnChangesAndThoseThatNobodyWatches) {
   ASSERT_EQ(0, run(1, kernel(1).mkdir("/d/own")));
   write_file("/d/own/f");

@@ -15,10 +15,7 @@ constexpr Duration kScanPauseMax = std::chrono::seconds(10);
 constexpr Duration kWatchesKnownFor = std::chrono::seconds(10);  // programs also remove watches
 constexpr Duration kReplayFailurePause = std::chrono::seconds(1);
 
-// A burst begins with kBurstChanges within the first time, and lasts while each further step brings as many.
-constexpr size_t kBurstChanges = 32;
 constexpr Duration kBurstShowsWithin = std::chrono::milliseconds(70);
-constexpr Duration kBurstStep = std::chrono::milliseconds(150);
 constexpr Duration kBurstWaitMax = std::chrono::seconds(5);
 
 }  // namespace
@@ -58,34 +55,43 @@ Task<void> EventReplay::pause_after(Error error) {
   (void)co_await tasks_.sleep_for(kReplayFailurePause);
 }
 
-// A replay reads its directory's attributes, so the writer loses that directory's lease for seconds.
-Task<void> EventReplay::wait_for_end_of_burst() {
-  const TimePoint end = mount_.clock.now() + kBurstWaitMax;
-  (void)co_await tasks_.sleep_for(kBurstShowsWithin);
-  for (size_t before = 0; queue_.ready() >= before + kBurstChanges && !queue_.is_full() && mount_.clock.now() < end;) {
-    before = queue_.ready();
-    (void)co_await tasks_.sleep_for(kBurstStep);
+// A replay reads its directory's attributes, and the watcher reads even more. The writer then loses its leases for
+// seconds.
+Task<void> EventReplay::wait_for_end_of_burst(TimePoint at_most) {
+  const auto end = [&] { return std::min(queue_.burst_end(), at_most); };
+  while (mount_.clock.now() < end() && !queue_.is_full() && !tasks_.stop_requested())
+    (void)co_await tasks_.sleep_until(end());
+}
+
+// Works in rounds, because a burst may begin while earlier changes are replayed. Each round takes the changes that have
+// arrived before it. So the waiting ones are no older than the previous round.
+Task<void> EventReplay::replay_changes() {
+  for (TimePoint waiting_since; !tasks_.stop_requested();) {
+    if (queue_.ready() == 0) {
+      co_await changed_.wait();
+      waiting_since = mount_.clock.now();
+      if (queue_.ready() == 0) continue;
+      (void)co_await tasks_.sleep_for(kBurstShowsWithin);
+    }
+    co_await wait_for_end_of_burst(waiting_since + kBurstWaitMax);
+    waiting_since = mount_.clock.now();
+    const uint64_t end = queue_.next_serial();
+    for (const ForeignChange* change = queue_.begin_next(end); change != nullptr && !tasks_.stop_requested();
+         change = queue_.begin_next(end))
+      co_await replay(change);
   }
 }
 
-Task<void> EventReplay::replay_changes() {
+Task<void> EventReplay::replay(const ForeignChange* change) {
   while (!tasks_.stop_requested()) {
-    const ForeignChange* change = queue_.begin_next();
-    if (change == nullptr) {
-      co_await changed_.wait();
-      if (queue_.ready() > 0) co_await wait_for_end_of_burst();
-      continue;
-    }
-    while (!tasks_.stop_requested()) {
-      const Result<void> done = co_await changes_.replay(change);
-      if (done) break;
-      co_await pause_after(done.error());
-    }
-    replayed_.add(1);
-    queue_.done();
-    lists_.keep_positions();
-    changed_.notify_all();
+    const Result<void> done = co_await changes_.replay(change);
+    if (done) break;
+    co_await pause_after(done.error());
   }
+  replayed_.add(1);
+  queue_.done();
+  lists_.keep_positions();
+  changed_.notify_all();
 }
 
 Task<Result<std::vector<InodeId>>> EventReplay::find_watched() {

@@ -168,7 +168,8 @@ void ListReaders::take_page(InodeId top, const ReadChangesReply& page) {
                 .inode = change.inode,
                 .replaced = change.replaced,
                 .place = place_of(change.directory, change.path, !change.name_unknown),
-                .from = place_of(change.from_directory, change.from, true)});
+                .from = place_of(change.from_directory, change.from, true),
+                .arrived = mount_.clock.now()});
   }
   list.position = page.next;
   if (pages_.size() < kPagesMax) pages_.push_back({.end_serial = queue_.next_serial(), .top = top, .next = page.next});

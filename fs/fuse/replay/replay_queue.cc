@@ -29,9 +29,22 @@ std::optional<ReplayQueue::MergeKey> ReplayQueue::merge_key(const ForeignChange&
   return MergeKey(change.inode, change.kind, change.place.directory, change.place.name);
 }
 
+// A program that keeps files open, such as logs, reports kWritten for each of them without end.
+void ReplayQueue::measure(const ForeignChange& change) {
+  if (change.kind != ChangeKind::kWritten) burst_.changed(change.place.directory, change.place.name, change.arrived);
+  if (change.kind == ChangeKind::kCreated && change.type == FileType::kDirectory && new_directories_.size() < kReadyMax)
+    new_directories_.insert(change.inode);
+}
+
+void ReplayQueue::put_aside(ForeignChange change) {
+  if (new_directories_.contains(change.place.directory)) measure(change);
+  aside_.push_back(std::move(change));
+}
+
 // Of equal changes only two stay, so that busy files cannot delay all others. The first one keeps its turn, and the
 // last one keeps the order of the file's events.
 void ReplayQueue::make_ready(ForeignChange change) {
+  measure(change);
   const uint64_t serial = change.serial;
   if (std::optional<MergeKey> key = merge_key(change)) {
     std::set<uint64_t>& equal = mergeable_[std::move(*key)];
@@ -48,7 +61,7 @@ void ReplayQueue::make_ready(ForeignChange change) {
 void ReplayQueue::add(ForeignChange change) {
   change.serial = next_serial_++;
   if (!is_watched(change)) {
-    aside_.push_back(std::move(change));
+    put_aside(std::move(change));
     return;
   }
   // Earlier changes of its names must not follow it, if their directory turns out to be watched.
@@ -63,8 +76,9 @@ void ReplayQueue::add(ForeignChange change) {
   make_ready(std::move(change));
 }
 
-const ForeignChange* ReplayQueue::begin_next() {
-  if (ready_.empty()) return nullptr;
+const ForeignChange* ReplayQueue::begin_next(uint64_t end) {
+  if (ready_.empty()) new_directories_ = {};
+  if (ready_.empty() || ready_.begin()->first >= end) return nullptr;
   current_ = std::move(ready_.extract(ready_.begin()).mapped());
   if (const std::optional<MergeKey> key = merge_key(*current_)) {
     const auto equal = mergeable_.find(*key);
@@ -101,7 +115,7 @@ void ReplayQueue::scanned(uint64_t end, const std::vector<InodeId>& watched) {
     if (is_watched(change)) {
       make_ready(std::move(change));
     } else {
-      aside_.push_back(std::move(change));
+      put_aside(std::move(change));
     }
   }
   drop_aside(std::min(end, decidable_end()));

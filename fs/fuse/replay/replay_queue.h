@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "common/proto/messages.h"
+#include "fs/fuse/replay/burst_meter.h"
 
 namespace cairn {
 
@@ -32,6 +33,7 @@ struct ForeignChange {
   InodeId replaced;
   Place place;
   Place from;
+  TimePoint arrived{};
   uint64_t serial = 0;  // set by the queue
 };
 
@@ -49,8 +51,11 @@ class ReplayQueue {
   size_t ready() const { return ready_.size(); }
   size_t size() const { return ready_.size() + aside_.size() + (current_ ? 1 : 0); }
 
-  // The next change, or null. It stays valid, and counts as waiting, until done().
-  const ForeignChange* begin_next();
+  // Of the changes that concern watchers, or will once they have heard of new directories. See BurstMeter::end().
+  TimePoint burst_end() const { return burst_.end(); }
+
+  // The next change with a serial below `end`, or null. It stays valid, and counts as waiting, until done().
+  const ForeignChange* begin_next(uint64_t end = UINT64_MAX);
   void done() { current_.reset(); }
 
   uint64_t next_serial() const { return next_serial_; }
@@ -73,12 +78,16 @@ class ReplayQueue {
   bool is_watched(InodeId inode) const { return watched_.contains(inode); }
   bool is_watched(const ForeignChange& change) const;
   void make_ready(ForeignChange change);
+  void put_aside(ForeignChange change);
+  void measure(const ForeignChange& change);
 
   std::map<uint64_t, ForeignChange> ready_;  // both by serial
   std::deque<ForeignChange> aside_;
   std::map<MergeKey, std::set<uint64_t>> mergeable_;  // serials in ready_
   std::optional<ForeignChange> current_;
   std::unordered_set<InodeId> watched_;
+  BurstMeter burst_;
+  std::unordered_set<InodeId> new_directories_;  // below watches, since ready_ was last empty
   uint64_t next_serial_ = 1;
   bool has_gap_ = false;
 };

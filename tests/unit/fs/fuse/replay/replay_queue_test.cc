@@ -75,6 +75,18 @@ TEST_F(ReplayQueueTest, ARepeatedChangeKeepsItsTurn) {
   EXPECT_EQ(replayed(), "abca");
 }
 
+TEST_F(ReplayQueueTest, OnlyManyWatchedNamesAreABurst) {
+  queue.scanned(0, {kInbox});
+  for (size_t i = 0; i < 3 * BurstMeter::kNames; ++i) {
+    add(kStaging, std::to_string(i).c_str());
+    add(kInbox, std::to_string(i).c_str(), ChangeKind::kWritten);
+    add(kInbox, std::to_string(i % (BurstMeter::kNames - 1)).c_str());
+  }
+  EXPECT_EQ(queue.burst_end(), TimePoint());
+  add(kInbox, "one more");
+  EXPECT_EQ(queue.burst_end(), TimePoint() + BurstMeter::kWindow);
+}
+
 TEST_F(ReplayQueueTest, AGapReachesEachWatchAndMemoryIsBounded) {
   queue.add_gap();
   queue.scanned(0, {kInbox});
