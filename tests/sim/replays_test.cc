@@ -62,6 +62,19 @@ TEST_F(Replays, HideNoRemovedDirectoryAboveALiveOne) {
   EXPECT_EQ(1, std::ranges::count(replayed(), Kind::kRemoveDirectory));
 }
 
+TEST_F(Replays, AnnounceADirectoryThatAProgramHasFoundFirstAndKeepItsMounts) {
+  ASSERT_EQ(0, run(0, kernel(0).mkdir("/staged")));
+  replayed();
+  ASSERT_EQ(0, run(0, kernel(0).mkdir("/d/new")));
+  ASSERT_EQ(0, run(1, kernel(1).mount_on("/d/new")));
+  EXPECT_EQ(replayed(), Kinds{Kind::kCreateDirectory});
+  ASSERT_EQ(0, run(0, kernel(0).rename("/staged", "/d/moved")));
+  ASSERT_EQ(0, run(1, kernel(1).mount_on("/d/moved")));
+  EXPECT_EQ(2, std::ranges::count(replayed(), Kind::kMove));  // one call for each name
+  EXPECT_EQ(kernel(1).last_events(), (std::map<std::string, bool>{{"/d/moved", true}, {"/d/new", true}}));
+  EXPECT_TRUE(kernel(1).unmounted().empty());
+}
+
 TEST_F(Replays, LeaveNoGhostInTheKernel) {
   write_file("/d/f");
   ASSERT_FALSE(replayed().empty());

@@ -59,8 +59,16 @@ Task<void> SimKernel::run_replay(ReplayCall call, std::string ticket, uint32_t t
   const std::string name = with_name(bytes_of(fuse_getxattr_in{.size = 4}), std::string(kReplayTicketXattr) + ticket);
   const Answer accepted = co_await ask(FUSE_GETXATTR, FUSE_ROOT_ID, name, {}, thread);
   int error = accepted.error;
+  const bool goes_aside = error == 0 && !call.aside.empty();
+  if (goes_aside) {
+    const int found =
+        co_await mkdir_once(absolute_path({call.new_name().directory, call.aside}), 0, thread << kLookBits);
+    if (found != EEXIST) error = EIO;
+  }
+  const bool is_aside = goes_aside && error == 0;
   if (error == 0) error = co_await replay_once(call, thread << kLookBits);
   if (error == ESTALE) error = co_await replay_once(call, (thread << kLookBits) | kRevalidate);
+  if (is_aside) (void)co_await walk(absolute_path(call.new_name()), thread << kLookBits);
   if (error == 0) replayed_.push_back(call.kind);
   if (deaths == deaths_) done->set(true);
 }

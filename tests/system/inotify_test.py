@@ -46,6 +46,28 @@ def helpers_of(mount):
     return [int(pid) for pid in found.split()]
 
 
+@contextlib.contextmanager
+def events_held_back(mount):
+    """So that programs find the new names first. The mount must have raised an event before."""
+    helpers = helpers_of(mount)
+    for pid in helpers:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for pid in helpers:
+            os.kill(pid, signal.SIGCONT)
+
+
+@contextlib.contextmanager
+def running(*command, **kwargs):
+    with subprocess.Popen(command, **kwargs) as process:
+        try:
+            yield process
+        finally:
+            process.terminate()
+
+
 def events_are_those_of_local_changes(cluster):
     writer, mount = start_pair(cluster)
     heard = {}
@@ -98,6 +120,31 @@ def programs_keep_their_names_and_mounts(cluster):
         with open(f"{writer}/run", "ab") as program:
             program.write(b"x")
         assert ("close_write", "run") not in events_until_marker(cluster, mount, watcher, writer, "marker-run")
+
+
+def a_directory_that_was_found_first_gets_its_event(cluster):
+    writer, mount = start_pair(cluster)
+    os.makedirs(f"{writer}/staging/moved")
+    bound = f"{cluster.folder}/bound"
+    os.mkdir(bound)
+    with Watcher(mount.path, ".") as watcher, contextlib.ExitStack() as stack:
+        events_until_marker(cluster, mount, watcher, writer)
+        run(["mount", "--bind", mount.path, bound])
+        stack.callback(run, ["umount", "--lazy", bound])
+        with contextlib.ExitStack() as users:
+            with events_held_back(mount):
+                run(["sh", "-ec", "mkdir -p listed covered/inner entered/inner opened; mv staging/moved ."], cwd=writer)
+                run(["ls", "-l", mount.path])
+                stack.enter_context(tmpfs_on(f"{mount.path}/covered/inner"))
+                users.enter_context(running("sleep", "infinity", cwd=f"{mount.path}/entered/inner"))
+                users.callback(os.close, os.open(f"{bound}/opened", os.O_PATH))
+            events = set(events_until_marker(cluster, mount, watcher, writer, "in-use"))
+            assert {("create", "listed"), ("create", "covered"), ("moved_to", "moved"), ("attrib", "entered"), ("attrib", "opened")} <= events, events
+            assert not {("create", "entered"), ("create", "opened")} & events, events
+            assert f" {mount.path}/covered/inner " in read("/proc/self/mountinfo").decode()
+            assert any('"./entered"' in line for line in mount.events("mount.inotify_attrib"))
+        wait_for("the postponed events", lambda: events.update(watcher.read(1)) or {("create", "entered"), ("create", "opened")} <= events)
+    assert not any(path.startswith(".cairn") for _, path in events), events
 
 
 class Churn(threading.Thread):
@@ -298,7 +345,8 @@ def the_option_says_what_it_needs(cluster):
 
 
 if __name__ == "__main__":
-    main([events_are_those_of_local_changes, programs_keep_their_names_and_mounts, no_replay_reaches_the_tree_through_kills_and_remounts,
+    main([events_are_those_of_local_changes, programs_keep_their_names_and_mounts, a_directory_that_was_found_first_gets_its_event,
+          no_replay_reaches_the_tree_through_kills_and_remounts,
           a_list_that_returns_repeats_no_events, a_watch_needs_no_cached_parents_and_no_rights_of_root, moves_keep_their_events_without_cached_parents,
           a_root_that_only_leads_to_an_export_is_not_silent, fanotify_is_heard_and_hidden_watchers_are_logged_once,
           the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)

@@ -24,9 +24,18 @@ constexpr Duration kModifyPause = std::chrono::milliseconds(200);
 // A rename makes the kernel fail a program's lookup of a moved directory. The kernel tries only once more.
 constexpr Duration kSecondLookupWithin = std::chrono::milliseconds(100);
 constexpr Duration kWarningPause = std::chrono::seconds(10);
+constexpr Duration kSubstituteLogPause = std::chrono::minutes(1);
+// The event of a directory that is in use is tried again. The pauses double, and end after 14 minutes in all.
+constexpr Duration kFirstPostponement = std::chrono::milliseconds(200);
+constexpr int kPostponementsMax = 12;
+constexpr size_t kPostponedDirectoriesMax = 1024;  // each attempt searches /proc
 
 Finds ghost_kind(bool is_directory) {
   return is_directory ? Finds::kGhostDirectory : Finds::kGhostFile;
+}
+
+std::string_view event_of_write(ReplayCall::Kind kind) {
+  return kind == ReplayCall::Kind::kModify ? "IN_MODIFY" : "IN_CLOSE_WRITE";
 }
 
 }  // namespace
@@ -79,11 +88,28 @@ Task<Result<std::optional<std::string>>> ChangeReplay::path_of(InodeId directory
   co_return std::optional<std::string>();
 }
 
+std::string ChangeReplay::shown_path(const ReplayName& name) const {
+  const KnownPath known = kernels_path(name.directory);
+  const std::string top = known.top == mount_.inodes.root().id() ? "." : "(inode " + to_string(known.top) + ')';
+  return quoted(top + known.names + '/' + name.name);
+}
+
+bool ChangeReplay::may_log(std::string_view subject, Duration pause) {
+  TimePoint& next = next_log_[subject];
+  if (mount_.clock.now() < next) return false;
+  next = mount_.clock.now() + pause;
+  return true;
+}
+
 void ChangeReplay::log_missing_event(InodeId directory) {
-  if (mount_.clock.now() < next_warning_) return;
-  next_warning_ = mount_.clock.now() + kWarningPause;
+  if (!may_log("unreachable", kWarningPause)) return;
   log_warning("mount.inotify_gap", "inode={} reason={}", to_string(directory),
               quoted("this directory could not be reached, so an event is missing"));
+}
+
+void ChangeReplay::log_substitute(const ReplayName& name, std::string_view event) {
+  if (queue_.watchers_of(name.directory) + queue_.watchers_of(name.inode) > 0 && may_log(event, kSubstituteLogPause))
+    log_info("mount.inotify_attrib", "path={} instead_of={}", shown_path(name), event);
 }
 
 // A lookup takes the directory's lease from its writer. So this asks only if programs here may know the name.
@@ -153,6 +179,8 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::call(Kind kind, Sight at, Sigh
       kind == Kind::kMove && mount_.clock.now() < free)
     (void)co_await tasks_.sleep_until(free);
   ReplayCall order{.kind = kind, .at = {**at_path, at.name.name}, .to = {**to_path, to.name.name}};
+  if (const ReplayName& name = kind == Kind::kMove ? to.name : at.name; name.finds == Finds::kNothingIfAside)
+    order.aside = aside_name(name.outdated);
   rules_.announce({.kind = kind, .at = std::move(at.name), .to = std::move(to.name)});
   const Result<void> made = co_await replayer_.call(std::move(order));
   const Outcome outcome = rules_.finish();
@@ -190,6 +218,7 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::tell_inode(InodeId inode) {
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::leave(Sight from, bool is_directory, bool moves) {
   Result<Outcome> outcome = Outcome::kRaised;
   if (!from.may_hide() || (from.is_changed_here && from.exists())) {
+    log_substitute(from.name, moves ? "IN_MOVED_FROM" : "IN_DELETE");
     outcome = co_await raise_attributes(std::move(from));
   } else if (moves) {
     outcome = co_await call(Kind::kMove, from.finding(ghost_kind(is_directory)),
@@ -204,7 +233,10 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::leave(Sight from, bool is_dire
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::arrive(Sight to, bool is_directory, bool moves) {
   Result<Outcome> outcome = Outcome::kRaised;
   if (to.is_changed_here && !to.exists()) co_return outcome;
-  if (!to.may_hide()) {
+  if (is_directory && to.is_live && to.name.outdated == to.name.inode) {
+    outcome = co_await arrive_live(std::move(to), moves);
+  } else if (!to.may_hide()) {
+    log_substitute(to.name, moves ? "IN_MOVED_TO" : "IN_CREATE");
     outcome = co_await raise_attributes(std::move(to));
   } else if (moves) {
     outcome = co_await call(Kind::kMove, in_ghost_home(to.name.inode).finding(ghost_kind(is_directory)),
@@ -213,6 +245,57 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::arrive(Sight to, bool is_direc
     outcome = co_await call(is_directory ? Kind::kCreateDirectory : Kind::kCreateFile, to.finding(Finds::kNothing));
   }
   co_return outcome;
+}
+
+// For a directory that a program here has found before its event. Watchers that have found it themselves need none.
+// The walk for IN_ATTRIB also brings the directory back if a failed call has left it aside.
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::arrive_live(Sight to, bool moves) {
+  const bool sees_programs = mode_ != InotifyMode::kAll;
+  const bool is_owed =
+      !sees_programs || queue_.watchers_of(to.name.directory) > (moves ? 0 : queue_.watchers_of(to.name.inode));
+  Result<Outcome> outcome = Outcome::kFailed;
+  if (is_owed && sees_programs) outcome = co_await call_aside(to, moves);
+  if (!outcome || *outcome == Outcome::kRaised) co_return outcome;
+  outcome = co_await raise_attributes(to);
+  if (!outcome || *outcome == Outcome::kOvertaken || !is_owed) co_return outcome;
+  if (sees_programs && postponed_before_ < kPostponementsMax && postponing_ < kPostponedDirectoriesMax) {
+    log_substitute(to.name, moves ? "IN_MOVED_TO,IN_ISDIR" : "IN_CREATE,IN_ISDIR");
+    tasks_.spawn(postpone({.kind = ChangeKind::kCreated,
+                           .type = FileType::kDirectory,
+                           .with_content = moves,
+                           .inode = to.name.inode,
+                           .place = {.directory = to.name.directory, .name = to.name.name},
+                           .postponed = postponed_before_ + 1}));
+  } else if (may_log("in use", kWarningPause)) {
+    log_warning("mount.inotify_gap", "path={} reason={}", shown_path(to.name),
+                quoted("programs here may be using this new directory, so it got only IN_ATTRIB. Recursive watchers "
+                       "may miss its content"));
+  }
+  co_return outcome;
+}
+
+// The replayer searches for programs in the directory. Without a timeout of its name, the rules see each program that
+// enters it later.
+Task<Result<ChangeReplay::Outcome>> ChangeReplay::call_aside(Sight to, bool moves) {
+  const InodeRecall no_timeouts(mount_.inodes.get(to.name.directory), InodeRecall::kNames);
+  co_await mount_.notifier.forget_name(to.name.directory, to.name.name);
+  const KernelInode* known = kernel_inode(to.name.inode);
+  if (known == nullptr) co_return Outcome::kOvertaken;
+  to.name.outdated_lookups = known->lookups();
+  to.name.finds = Finds::kNothingIfAside;
+  Task<Result<Outcome>> raised =
+      moves ? call(Kind::kMove, in_ghost_home(to.name.inode).finding(Finds::kGhostDirectory), to)
+            : call(Kind::kCreateDirectory, to);
+  const Result<Outcome> outcome = co_await std::move(raised);
+  co_return outcome;
+}
+
+Task<void> ChangeReplay::postpone(ForeignChange change) {
+  ++postponing_;
+  (void)co_await tasks_.sleep_for(kFirstPostponement * (1 << (change.postponed - 1)));
+  --postponing_;
+  queue_.add(std::move(change));
+  changed_.notify_all();
 }
 
 // Each half is a move from or to the ghosts' directory.
@@ -283,7 +366,9 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch_live(Sight at, Kind kind
     const std::optional<KernelInode::Link> late = known != nullptr ? known->link_before(UINT64_MAX) : std::nullopt;
     if (outcome && late && late->directory == kGhostHome) known->link_applied(*late);
   }
-  if (outcome && *outcome != Outcome::kRaised) outcome = co_await raise_attributes(std::move(at));
+  if (!outcome || *outcome == Outcome::kRaised) co_return outcome;
+  if (kind != Kind::kAttributes) log_substitute(at.name, event_of_write(kind));
+  outcome = co_await raise_attributes(std::move(at));
   co_return outcome;
 }
 
@@ -301,6 +386,7 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch(const ForeignChange* cha
     // An outdated name stays for the replay of its move or removal.
     const bool has_left = at->name.outdated == change->inode;
     if (has_left || at->keeps_inode) {
+      if (kind != Kind::kAttributes) log_substitute(at->name, event_of_write(kind));
       Task<Result<Outcome>> raised =
           has_left ? call(Kind::kAttributes, at->finding(Finds::kInode)) : raise_attributes(*at);
       outcome = co_await std::move(raised);
@@ -333,6 +419,12 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::replay_once(const ForeignChang
 }
 
 Task<Result<void>> ChangeReplay::replay(const ForeignChange* change) {
+  postponed_before_ = change->postponed;
+  if (change->postponed > 0) {  // later changes of the name may have had their events
+    const Result<Entry> entry = co_await mount_.file_system.lookup(change->place.directory, change->place.name);
+    if (!entry && is_masters_trouble(entry.code())) co_return entry.error();
+    if (!entry || entry->attributes.inode != change->inode) co_return Result<void>();
+  }
   const bool has_name = !change->place.name.empty();
   Result<Outcome> outcome = co_await tell_inode(change->replaced);
   if (outcome && (!has_name || change->kind == ChangeKind::kRemoved || change->with_content))
@@ -344,7 +436,10 @@ Task<Result<void>> ChangeReplay::replay(const ForeignChange* change) {
     if (outcome && *outcome != Outcome::kOvertaken) break;
   }
   // As when the mount's user may not write there. Most watchers then read the directory again.
-  if (outcome && has_name) outcome = co_await tell_inode(change->place.directory);
+  if (outcome && has_name) {
+    log_substitute({.directory = change->place.directory, .name = change->place.name}, "any");
+    outcome = co_await tell_inode(change->place.directory);
+  }
   if (outcome && has_name && *outcome != Outcome::kRaised) log_missing_event(change->place.directory);
   if (outcome && change->from.directory != change->place.directory)
     outcome = co_await tell_inode(change->from.directory);

@@ -1,12 +1,15 @@
 // ChangeReplay chooses the calls that raise the events of one change, and has the replayer make them. Where such a
-// call would hide a live name from the kernel, it raises IN_ATTRIB instead.
+// call would hide a live name from the kernel, it raises IN_ATTRIB instead, and logs that. A live directory moves aside
+// for the call, because a recursive watcher that misses it never hears of its content.
 //
 // It asks the masters before a call, while the replayer holds no lock. Event-loop thread only; one change at a time.
 // Its arguments must outlive it.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "fs/fuse/ops/ops.h"
@@ -17,8 +20,16 @@ namespace cairn {
 
 class ChangeReplay {
  public:
-  ChangeReplay(fuse_ops::Mount& mount, ReplayRules& rules, Replayer& replayer, TaskGroup& tasks)
-      : mount_(mount), rules_(rules), replayer_(replayer), tasks_(tasks) {}
+  // Postponed changes return to `queue`, and `changed` is then notified.
+  ChangeReplay(fuse_ops::Mount& mount, ReplayRules& rules, Replayer& replayer, InotifyMode mode, ReplayQueue& queue,
+               Condition& changed, TaskGroup& tasks)
+      : mount_(mount),
+        rules_(rules),
+        replayer_(replayer),
+        mode_(mode),
+        queue_(queue),
+        changed_(changed),
+        tasks_(tasks) {}
 
   // The kernel has names that only the mount's previous process knew, and programs may have changed any name.
   void taken_over() { taken_over_ = mount_.clock.now(); }
@@ -47,7 +58,10 @@ class ChangeReplay {
   KernelInode* kernel_inode(InodeId inode) const;
   KnownPath kernels_path(InodeId directory) const;
   Task<Result<std::optional<std::string>>> path_of(InodeId directory);
+  std::string shown_path(const ReplayName& name) const;
+  bool may_log(std::string_view subject, Duration pause);
   void log_missing_event(InodeId directory);
+  void log_substitute(const ReplayName& name, std::string_view event);
   Task<Result<Sight>> look_at(const ForeignChange::Place* place, InodeId inode);
   Task<Result<bool>> has_live_directory(InodeId top);
   static Sight in_ghost_home(InodeId inode);
@@ -60,6 +74,9 @@ class ChangeReplay {
   Task<Result<Outcome>> create_or_remove(const ForeignChange* change);
   Task<Result<Outcome>> leave(Sight from, bool is_directory, bool moves);
   Task<Result<Outcome>> arrive(Sight to, bool is_directory, bool moves);
+  Task<Result<Outcome>> arrive_live(Sight to, bool moves);
+  Task<Result<Outcome>> call_aside(Sight to, bool moves);
+  Task<void> postpone(ForeignChange change);
   Task<Result<Outcome>> move(const ForeignChange* change);
   Task<Result<Outcome>> move_in_halves(Sight from, Sight to, bool is_directory);
   Task<Result<Outcome>> touch(const ForeignChange* change);
@@ -68,9 +85,14 @@ class ChangeReplay {
   fuse_ops::Mount& mount_;
   ReplayRules& rules_;
   Replayer& replayer_;
+  const InotifyMode mode_;
+  ReplayQueue& queue_;
+  Condition& changed_;
   TaskGroup& tasks_;
   std::optional<TimePoint> taken_over_;
-  TimePoint next_warning_{};
+  std::map<std::string_view, TimePoint> next_log_;  // by subject, which is a literal
+  int postponed_before_ = 0;                        // of the present change
+  size_t postponing_ = 0;                           // tasks of postpone()
   InodeId modified_;  // the last live file that has got IN_MODIFY, and when
   TimePoint modified_at_{};
 };

@@ -30,7 +30,7 @@ EventReplay::EventReplay(World& world, fuse_ops::Mount& mount, KernelChannel& ch
       changed_(world.executor()),
       rules_(mount.inodes, [&mount](InodeId inode) { return mount.file_system.is_open_for_writing(inode); }),
       gate_(mount, channel, rules_, replayer),
-      changes_(mount, rules_, replayer, tasks_),
+      changes_(mount, rules_, replayer, mode, queue_, changed_, tasks_),
       lists_(mount, queue_, changed_, tasks_, memory, std::move(root_path)),
       tasks_(world.executor(), world.clock()) {}
 

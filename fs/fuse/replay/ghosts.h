@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "common/base/ids.h"
 #include "common/base/units.h"
@@ -33,6 +34,17 @@ inline std::string ghost_home_name() {
   std::string name = ".cairn.replay";
   name.resize(kMaxNameBytes + 1, '.');
   return name;
+}
+
+// A live directory has this name for the moment of a call, in its own parent. Only the replayer finds it there.
+inline constexpr std::string_view kAsidePrefix = ".cairn.aside.";
+inline std::string aside_name(InodeId directory) {
+  std::string name = std::string(kAsidePrefix) + std::to_string(directory.value);
+  name.resize(kMaxNameBytes + 1, '.');
+  return name;
+}
+constexpr bool is_aside_name(std::string_view name) {
+  return name.size() > kMaxNameBytes && name.starts_with(kAsidePrefix);
 }
 
 }  // namespace cairn

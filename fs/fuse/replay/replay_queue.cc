@@ -120,7 +120,7 @@ void ReplayQueue::scanned(uint64_t end, const std::vector<InodeId>& watched) {
   }
   drop_aside(std::min(end, decidable_end()));
   if (!std::exchange(has_gap_, false)) return;
-  for (const InodeId inode : watched)
+  for (const InodeId inode : std::set(watched.begin(), watched.end()))
     add({.inode = inode});
 }
 

@@ -34,6 +34,7 @@ struct ForeignChange {
   Place place;
   Place from;
   TimePoint arrived{};
+  int postponed = 0;    // how often, because programs have used the new directory
   uint64_t serial = 0;  // set by the queue
 };
 
@@ -69,6 +70,8 @@ class ReplayQueue {
   bool needs_scan(uint64_t end, const std::function<bool(InodeId)>& kernel_has) const;
   void scanned(uint64_t end, const std::vector<InodeId>& watched);
   void drop_aside(uint64_t end);
+  // As of the last scan.
+  size_t watchers_of(InodeId inode) const { return watched_.count(inode); }
 
  private:
   using MergeKey = std::tuple<InodeId, ChangeKind, InodeId, std::string>;
@@ -85,7 +88,7 @@ class ReplayQueue {
   std::deque<ForeignChange> aside_;
   std::map<MergeKey, std::set<uint64_t>> mergeable_;  // serials in ready_
   std::optional<ForeignChange> current_;
-  std::unordered_set<InodeId> watched_;
+  std::unordered_multiset<InodeId> watched_;
   BurstMeter burst_;
   std::unordered_set<InodeId> new_directories_;  // below watches, since ready_ was last empty
   uint64_t next_serial_ = 1;

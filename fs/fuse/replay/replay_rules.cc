@@ -45,6 +45,8 @@ size_t ReplayRules::slot_of(InodeId directory, std::string_view name) {
 
 ReplayVerdict ReplayRules::judge_other(const ReplayRequest& request, TimePoint now) {
   if (request.handle == kReplayHandle) return {.kind = VerdictKind::kResult};
+  // Before Linux 6.14, a program's lookup may carry the name that the directory has got since its walk began.
+  if (request.opcode == FUSE_LOOKUP && is_aside_name(request.name)) return kNoAnswer;
   if (!changes_names(request.opcode)) return {};
   const OwnChange change{.number = ++own_changes_, .at = now};
   changed_here_.at(slot_of(request.inode, request.name)) = change;
@@ -79,6 +81,7 @@ InodeId ReplayRules::kernels_inode(InodeId directory, std::string_view name) con
 ReplayVerdict ReplayRules::judge_lookup(const ReplayRequest& request, TimePoint now) {
   if (request.inode == inodes_.root().id() && request.name == ghost_home_name())
     return {.kind = VerdictKind::kGhostEntry, .inode = kGhostHome};
+  if (is_aside_name(request.name)) return judge_aside(request);
   if (const KernelInode* directory = inodes_.find(request.inode); directory != nullptr &&
                                                                   now < directory->names().kept_until(request.name) &&
                                                                   !kernels_inode(request.inode, request.name)) {
@@ -104,10 +107,27 @@ bool ReplayRules::may_hide(const ReplayName& name) const {
   return known->id() == name.outdated && known->lookups() == name.outdated_lookups;
 }
 
+// A program that has looked the directory up since the call was chosen may have entered it.
+ReplayVerdict ReplayRules::judge_aside(const ReplayRequest& request) {
+  if (!call_) return kNoAnswer;
+  ReplayName& name = call_->step.kind == CallKind::kMove ? call_->step.to : call_->step.at;
+  if (name.finds != Finds::kNothingIfAside || request.inode != name.directory ||
+      request.name != aside_name(name.outdated) || kernels_inode(name.directory, name.name) != name.outdated ||
+      !may_hide(name))
+    return kNoAnswer;
+  name.finds = Finds::kNothingOnce;
+  ++name.outdated_lookups;
+  return {.kind = VerdictKind::kEntry, .inode = name.outdated};
+}
+
+// If a program has looked up a directory that was aside, the kernel has moved it back, and may_hide() is false.
 ReplayVerdict ReplayRules::judge_named(ReplayName& name, bool& has_asked, const ReplayRequest& request) {
-  has_asked = name.finds == Finds::kTruth || may_hide(name);
+  has_asked = name.finds == Finds::kTruth || (name.finds != Finds::kNothingIfAside && may_hide(name));
   if (!has_asked) call_->outcome = Outcome::kOvertaken;
   switch (has_asked ? name.finds : Finds::kTruth) {
+    case Finds::kNothingOnce:
+      name.finds = Finds::kTruth;
+      [[fallthrough]];
     case Finds::kNothing:
       return {.kind = VerdictKind::kResult, .error = ENOENT};
     case Finds::kGhostFile:  // the same one for each call, which saves lookups
@@ -118,6 +138,7 @@ ReplayVerdict ReplayRules::judge_named(ReplayName& name, bool& has_asked, const 
       ++name.outdated_lookups;
       return {.kind = VerdictKind::kEntry, .inode = name.inode};
     case Finds::kTruth:
+    case Finds::kNothingIfAside:
       break;
   }
   return {};

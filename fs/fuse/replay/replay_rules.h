@@ -21,7 +21,15 @@ namespace cairn {
 
 // A name in a replayed call.
 struct ReplayName {
-  enum class Finds : uint8_t { kTruth, kNothing, kGhostFile, kGhostDirectory, kInode };
+  enum class Finds : uint8_t {
+    kTruth,
+    kNothing,
+    kGhostFile,
+    kGhostDirectory,
+    kInode,
+    kNothingIfAside,  // the live directory `outdated` must first move aside (ReplayCall::aside). Then kNothingOnce
+    kNothingOnce,     // then kTruth, so that the directory returns
+  };
 
   InodeId directory;
   std::string name;
@@ -100,6 +108,7 @@ class ReplayRules {
   static size_t slot_of(InodeId directory, std::string_view name);
 
   ReplayVerdict judge_lookup(const ReplayRequest& request, TimePoint now);
+  ReplayVerdict judge_aside(const ReplayRequest& request);
   ReplayVerdict judge_named(ReplayName& name, bool& has_asked, const ReplayRequest& request);
   ReplayVerdict judge_change(const ReplayRequest& request);
   bool is_announced(const ReplayRequest& request) const;

@@ -43,6 +43,13 @@ struct ReplayCall {
   Kind kind = Kind::kAttributes;
   Path at;
   Path to;  // only for kMove
+  // Not empty: the kernel already has a live directory under the new name. Unless a program uses a path in it, the
+  // replayer looks it up under this name before the call, and under its own name afterwards. The kernel moves it each
+  // time, with its mounts and without an event. The first lookup is that of a mkdir, whose lock on the parent waits
+  // until the kernel has applied all earlier answers there.
+  std::string aside;
+
+  const Path& new_name() const { return kind == Kind::kMove ? to : at; }
 };
 
 class Replayer {

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "fs/mount/replay/helper_protocol.h"
+#include "fs/mount/replay/watch_scan.h"
 
 namespace cairn {
 namespace {
@@ -51,6 +52,17 @@ void change_name(const OwnedFile& root, const OwnedFile& directory, const Replay
   if (call.kind != Kind::kMove) return;
   const OwnedFile target = open_within(root, call.to.directory, O_PATH | O_DIRECTORY);
   if (target) (void)::renameat(directory.fd(), name, target.fd(), call.to.name.c_str());
+}
+
+// While the directory is aside, getcwd() and /proc show a wrong path for everything in it.
+void change_name_aside(const ReplayedCalls::Mount& mount, const OwnedFile& root, const OwnedFile& directory,
+                       const ReplayCall& call) {
+  const ReplayCall::Path& path = call.new_name();
+  const OwnedFile parent = open_within(root, path.directory, O_PATH | O_DIRECTORY);
+  if (!parent || is_directory_in_use(mount.path, mount.minor, path.directory + '/' + path.name)) return;
+  if (::mkdirat(parent.fd(), call.aside.c_str(), 0) == 0 || errno != EEXIST) return;
+  change_name(root, directory, call);
+  (void)open_within(parent, path.name, O_PATH | O_NOFOLLOW);
 }
 
 // To open a device or a FIFO would have effects that the mount does not see, so the type is checked first.
@@ -108,8 +120,10 @@ Result<void> ReplayedCalls::make(const Mount& mount, const ReplayCall& call) {
     root = OwnedFile(static_cast<int>(::syscall(SYS_open_tree, root->fd(), "", AT_EMPTY_PATH | OPEN_TREE_CLONE)));
     directory = open_within(*root, call.at.directory, O_PATH | O_DIRECTORY);
   }
-  if (!directory || call.at.name.contains('/') || call.to.name.contains('/')) return {};
-  if (call.kind <= ReplayCall::Kind::kMove) {
+  if (!directory || call.at.name.contains('/') || call.to.name.contains('/') || call.aside.contains('/')) return {};
+  if (!call.aside.empty()) {
+    change_name_aside(mount, *root, directory, call);
+  } else if (call.kind <= ReplayCall::Kind::kMove) {
     change_name(*root, directory, call);
   } else {
     touch_inode(directory, call);

@@ -3,11 +3,13 @@
 #include <array>
 #include <cerrno>
 #include <climits>
+#include <fcntl.h>
 #include <filesystem>
 #include <fstream>
 #include <optional>
 #include <ranges>
 #include <string>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "fs/fuse/leading_number.h"
@@ -41,6 +43,17 @@ std::optional<std::string> target_of_link(const std::filesystem::path& link) {
   return std::string(target.data(), static_cast<size_t>(bytes));
 }
 
+bool is_shortage(int error) {
+  return error == EMFILE || error == ENFILE || error == ENOMEM;
+}
+
+// Sends no request to any filesystem.
+bool leads_to_device(const std::filesystem::path& link, uint32_t device_minor) {
+  struct statx found{};
+  return ::statx(AT_FDCWD, link.c_str(), AT_STATX_DONT_SYNC, 0, &found) == 0 && found.stx_dev_major == 0 &&
+         found.stx_dev_minor == device_minor;
+}
+
 }  // namespace
 
 // A line is like "inotify wd:1 ino:2a sdev:4b mask:fce" or "fanotify ino:2a sdev:4b mflags:0 mask:2". The major number
@@ -62,7 +75,7 @@ Result<WatchScan> scan_watches(uint32_t device_minor) {
   WatchScan found;
   int shortage = 0;
   const auto check = [&](int error, const std::filesystem::path& process) {
-    if (error == EMFILE || error == ENFILE || error == ENOMEM) shortage = error;
+    if (is_shortage(error)) shortage = error;
     if ((error == EACCES || error == EPERM) && found.refused_process == 0 && ::access(process.c_str(), F_OK) == 0)
       found.refused_process = leading_number<uint32_t>(process.filename().native());
   };
@@ -82,6 +95,26 @@ Result<WatchScan> scan_watches(uint32_t device_minor) {
   check(each_process(scan_process), {});
   if (shortage != 0) return errno_error("the search for watches in /proc", {shortage, std::generic_category()});
   return found;
+}
+
+// Bind mounts and containers show other paths. There, each directory of the mount with the same name counts.
+bool is_directory_in_use(const std::string& mountpoint, uint32_t device_minor, const std::string& directory) {
+  const std::filesystem::path path = (std::filesystem::path(mountpoint) / directory).lexically_normal();
+  const std::string inside = path.native() + '/', in_mount = mountpoint + '/';
+  const std::string component = '/' + path.filename().native() + '/';
+  bool is_used = false;
+  const auto look_at = [&](const std::filesystem::path& link) {
+    const std::string target = target_of_link(link).value_or("") + '/';
+    if (target.starts_with(inside)) is_used = true;
+    if (!target.starts_with(in_mount) && target.contains(component) && leads_to_device(link, device_minor))
+      is_used = true;
+  };
+  const int error = each_process([&](const std::filesystem::path& process) {
+    if (is_used) return;
+    look_at(process / "cwd");
+    if (is_shortage(each_entry(process / "fd", look_at))) is_used = true;
+  });
+  return is_used || error != 0;
 }
 
 }  // namespace cairn

@@ -1,7 +1,9 @@
-// Finds the inodes of a mount that programs watch with inotify or fanotify. Only /proc shows them.
+// Finds the inodes of a mount that programs watch with inotify or fanotify, and the directories that they use. Only
+// /proc shows them.
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -18,5 +20,9 @@ struct WatchScan {
 Result<WatchScan> scan_watches(uint32_t device_minor);
 // Parses a file in /proc/PID/fdinfo. Pure.
 void add_watches(std::string_view fdinfo, uint32_t device_minor, std::vector<uint64_t>& inodes);
+
+// Whether the working directory or a descriptor of any process lies in this directory, whose path begins at the
+// mountpoint. Blocking like scan_watches(), and blind to the same processes. In doubt, it is true.
+bool is_directory_in_use(const std::string& mountpoint, uint32_t device_minor, const std::string& directory);
 
 }  // namespace cairn

@@ -89,6 +89,40 @@ TEST_F(ReplayRulesTest, ANameIsHiddenOnlyWhileItIsOutdated) {
   EXPECT_EQ(ask(FUSE_LOOKUP).inode, kFile);
 }
 
+TEST_F(ReplayRulesTest, ALiveDirectoryIsHiddenOnlyWhileItIsAside) {
+  const std::string aside = aside_name(kFile);
+  const auto announce = [this] {
+    ReplayName live = named(Finds::kNothingIfAside);
+    live.outdated = kFile;
+    live.outdated_lookups = inodes.find(kFile)->lookups();
+    rules.announce({.kind = Kind::kCreateDirectory, .at = live});
+  };
+  const auto move_aside = [&] {
+    EXPECT_EQ(ask(FUSE_LOOKUP, aside.c_str()).inode, kFile);
+    inodes.looked_up(*inodes.find(kFile), FileType::kDirectory);
+  };
+  tell(kFile, FileType::kDirectory);
+  announce();
+  EXPECT_EQ(ask(FUSE_LOOKUP).inode, kFile);
+
+  announce();
+  tell(kFile, FileType::kDirectory);  // a program may have entered it
+  EXPECT_EQ(ask(FUSE_LOOKUP, aside.c_str()).error, ENOMEM);
+
+  announce();
+  move_aside();
+  tell(kFile, FileType::kDirectory);  // a program has brought it back
+  EXPECT_EQ(ask(FUSE_LOOKUP).inode, kFile);
+  EXPECT_EQ(ask(FUSE_MKDIR), kRefused);
+
+  announce();
+  move_aside();
+  EXPECT_EQ(ask(FUSE_LOOKUP).error, ENOENT);
+  EXPECT_TRUE(is_ghost(ask(FUSE_MKDIR).inode));
+  EXPECT_EQ(ask(FUSE_LOOKUP).inode, kFile);
+  EXPECT_EQ(rules.finish(), Outcome::kRaised);
+}
+
 TEST_F(ReplayRulesTest, ALaterChangeOnThisMountHasTheLastEvent) {
   rules.announce({.kind = Kind::kCreateFile, .at = named(Finds::kNothing)});
   EXPECT_EQ(rules.judge_other({.opcode = FUSE_UNLINK, .inode = kRootInode, .name = "f"}, {}), ReplayVerdict());
