@@ -33,12 +33,17 @@ class Replays : public Kernels {
   }
 };
 
-TEST_F(Replays, OpenNoExecutableFileThatTheKernelHas) {
+TEST_F(Replays, OpenNoFileThatIsBeingExecuted) {
   write_file("/d/f");
   EXPECT_EQ(replayed(), (Kinds{Kind::kCreateFile, Kind::kModify, Kind::kCloseWrite}));
   ASSERT_EQ(0, run(1, kernel(1).chmod("/d/f", 0755)));
+  constexpr int kForExecve = 040;  // __FMODE_EXEC
+  const SimKernel::FilePtr program = run(1, kernel(1).open("/d/f", O_RDONLY | kForExecve)).value;
   write_file("/d/f");
   EXPECT_EQ(replayed(), (Kinds{Kind::kModify, Kind::kAttributes}));
+  ASSERT_EQ(0, run(1, kernel(1).close(program)));
+  write_file("/d/f");
+  EXPECT_EQ(replayed(), (Kinds{Kind::kModify, Kind::kCloseWrite}));
 }
 
 TEST_F(Replays, UnlinkAWatchedFileOnlyWhenItIsGone) {

@@ -14,7 +14,7 @@ import threading
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
 from support.inotify import Watcher
 from support.restarts import LONG_SESSIONS, Mount
-from support.tree_tools import assert_consistent, attempt, cairn, read, refused, start, tmpfs_on, write
+from support.tree_tools import assert_consistent, attempt, cairn, read, refused, repeating, start, tmpfs_on, write
 
 AT_FDCWD, RENAME_EXCHANGE = -100, 2
 BEFORE = "mkdir d d/e empty; echo 1 > f; echo 1 > g; echo 1 > d/x; ln g g2; echo 1 > run; chmod +x run"
@@ -94,7 +94,7 @@ def events_are_those_of_local_changes(cluster):
 def programs_keep_their_names_and_mounts(cluster):
     writer, mount = start_pair(cluster)
     with Watcher(mount.path, ".") as watcher, contextlib.ExitStack() as stack:
-        run(["sh", "-ec", "mkdir -p d/inner; echo old > f; cp /bin/true run"], cwd=writer)
+        run(["sh", "-ec", "mkdir -p d/inner; echo old > f; cp /bin/sleep run"], cwd=writer)
         opened = stack.enter_context(open(f"{mount.path}/f", "ab", buffering=0))
         stack.enter_context(tmpfs_on(f"{mount.path}/d/inner"))
         watcher.add("d")
@@ -117,9 +117,12 @@ def programs_keep_their_names_and_mounts(cluster):
         stack.callback(run, ["umount", f"{mount.path}/other/inner"], check=False)
 
         watcher.add("run")
-        with open(f"{writer}/run", "ab") as program:
-            program.write(b"x")
-        assert ("close_write", "run") not in events_until_marker(cluster, mount, watcher, writer, "marker-run")
+        with running(f"{mount.path}/run", "infinity"):
+            run(["sh", "-c", "echo >> run"], cwd=writer)
+            assert ("close_write", "run") not in events_until_marker(cluster, mount, watcher, writer, "marker-running")
+            assert any("IN_CLOSE_WRITE" in line for line in mount.events("mount.inotify_attrib"))
+        with repeating(lambda: run([f"{mount.path}/run", "0"])):  # fails with ETXTBSY if the replayer has it open
+            wait_for("IN_CLOSE_WRITE", lambda: run(["sh", "-c", ": >> run"], cwd=writer) and ("close_write", "run") in watcher.read(0.2))
 
 
 def a_directory_that_was_found_first_gets_its_event(cluster):

@@ -142,6 +142,7 @@ Task<Result<Made>> make_or_open(Mount& mount, InodeId parent, std::string name, 
 }
 
 Task<void> close_file(Mount& mount, InodeId id, uint64_t handle, int flags) {
+  mount.executed.erase({id, handle});
   co_await mount.file_system.release(handle);
   KernelInode* inode = mount.inodes.find(id);
   if (inode && may_map(flags)) inode->closed_for_mapping();
@@ -199,7 +200,7 @@ Task<void> prepare_extension(Mount& mount, InodeRef inode, uint64_t end) {
 
 constexpr int kOpensForExecve = 040;  // __FMODE_EXEC
 
-// The file has become executable during a replayed close. execve() would fail with ETXTBSY just after this answer.
+// During a replayed close, execve() would fail with ETXTBSY just after the answer to its OPEN.
 Task<void> wait_for_replayer(Mount& mount, InodeId file) {
   constexpr Duration kWaitMax = std::chrono::seconds(5);
   constexpr Duration kPoll = std::chrono::microseconds(200);
@@ -246,7 +247,6 @@ Task<void> create(Mount& mount, Reply reply, InodeId parent, std::string name, C
 }
 
 Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_id, Caller caller) {
-  if (mount.replayed_open == id && (flags & kOpensForExecve) != 0) co_await wait_for_replayer(mount, id);
   InodeRef inode = mount.inodes.get(id);
   if (mount.throttle.is_on() && (flags & O_TRUNC) != 0) co_await mount.throttle.change(&reply, id);
   const Result<FileSystem::Opened> opened = co_await open_file(mount, inode, flags, kill_set_id, caller);
@@ -259,6 +259,10 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
   const bool looks_empty = opened->attributes.allocated_bytes == 0 && opened->attributes.size > 0;
   if (looks_empty && !open_flags(flags).write && inode->may_have_dirty_pages())
     co_await mount.notifier.drop_pages(inode);
+  if ((flags & kOpensForExecve) != 0) {
+    mount.executed.emplace(id, opened->handle);
+    if (mount.replayed_open == id) co_await wait_for_replayer(mount, id);
+  }
   // Without these reports, closing a descriptor does not release locks that its process takes later. They are released
   // with the RELEASE of the handle through which they were taken.
   bool busy = !open_flags(flags).write && mount.openers.opens(reply.caller(), mount.clock.now());

@@ -6,7 +6,9 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "common/base/buffer.h"
 #include "common/runtime/sync.h"
@@ -53,6 +55,7 @@ struct Mount {
   RenameRaces races{clock, inodes};
   BusyOpeners openers;
   CommandProofs proofs;
+  std::set<std::pair<InodeId, uint64_t>> executed;  // the files and handles that execve() has opened
   InodeId replayed_open;    // the replayer may have this file open for writing
   uint32_t lock_waits = 0;  // requests that wait for a lock
 };

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <climits>
 #include <set>
-#include <sys/stat.h>
 #include <utility>
 
 #include "common/base/log.h"
@@ -344,14 +343,16 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::move(const ForeignChange* chan
 
 // ---------------------------------------------------------------- content and attributes
 
-// While a file is open for writing, execve() fails with ETXTBSY.
+// While a file is open for writing, execve() fails with ETXTBSY. It checks that after the answer to its OPEN. So a file
+// with such a handle is not opened, and a later OPEN waits (fuse_ops::open()).
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch_live(Sight at, Kind kind) {
   const Attributes truth = at.truth.value_or(Attributes());
-  const bool is_executable = (truth.mode & (S_IXUSR | S_IXGRP | S_IXOTH)) != 0;
+  const auto handle = mount_.executed.lower_bound({truth.inode, 0});
+  const bool is_executed = handle != mount_.executed.end() && handle->first == truth.inode;
   Result<Outcome> outcome = Outcome::kFailed;
   at.name.inode = truth.inode;
   if (truth.type == FileType::kRegular && !mount_.file_system.is_open_for_writing(truth.inode) &&
-      (kind == Kind::kModify || (kind == Kind::kCloseWrite && !is_executable))) {
+      (kind == Kind::kModify || (kind == Kind::kCloseWrite && !is_executed))) {
     if (kind == Kind::kModify) {
       if (modified_ == truth.inode) (void)co_await tasks_.sleep_until(modified_at_ + kModifyPause);
       modified_ = truth.inode;

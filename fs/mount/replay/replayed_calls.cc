@@ -75,8 +75,8 @@ void touch_inode(const OwnedFile& directory, const ReplayCall& call) {
     (void)::setxattr(path_of_descriptor(file).c_str(), "system.cairn.replayed", "", 0, 0);
   } else if (call.kind == ReplayCall::Kind::kModify) {
     (void)::utimensat(file.fd(), "", only_mtime.data(), AT_EMPTY_PATH);
-  } else if (::statx(file.fd(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_MODE, &found) == 0 &&
-             S_ISREG(found.stx_mode) && (found.stx_mode & (S_IXUSR | S_IXGRP | S_IXOTH)) == 0) {
+  } else if (::statx(file.fd(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE, &found) == 0 &&
+             S_ISREG(found.stx_mode)) {
     const OwnedFile opened(::open(path_of_descriptor(file).c_str(), O_WRONLY | O_NONBLOCK));
   }
 }
