@@ -64,7 +64,7 @@ Task<void> EventReplay::wait_for_end_of_burst(TimePoint at_most) {
 }
 
 // Works in rounds, because a burst may begin while earlier changes are replayed. Each round takes the changes that have
-// arrived before it. So the waiting ones are no older than the previous round.
+// arrived before it. So the waiting ones have arrived since the previous round began.
 Task<void> EventReplay::replay_changes() {
   for (TimePoint waiting_since; !tasks_.stop_requested();) {
     if (queue_.ready() == 0) {

@@ -93,8 +93,8 @@ Task<Result<std::vector<InodeId>>> RealReplayer::find_watched() {
   const auto refused_process = take_from_record<uint64_t>(rest);
   if (refused_process != 0 && ::geteuid() == 0 && !std::exchange(has_logged_refusal_, true)) {
     log_warning("mount.inotify_hidden_watches", "pid={} reason={}", refused_process,
-                quoted("the mount may not search this process and perhaps others for watches, so they get no events: "
-                       "give it CAP_SYS_PTRACE, or use -o inotify=all"));
+                quoted("CAP_SYS_PTRACE is missing, or a security policy hides this process and perhaps others. "
+                       "If they watch this mount, use -o inotify=all"));
   }
   std::vector<InodeId> watched;
   while (!rest.empty())
