@@ -88,6 +88,7 @@ test_packages=(
   fio rsync sqlite3 "$postgresql" attr acl borgbackup restic gocryptfs
   iproute2 iptables procps psmisc strace btrfs-progs
   nodejs podman podman-compose "$container_names" runc busybox-static
+  lsyncd node-chokidar  # real watchers. Without /etc/lsyncd/lsyncd.conf.lua, lsyncd's package starts no service
   chromium chromium-driver python3-selenium fonts-dejavu-core openssl  # the dashboard
   mmdebstrap  # a fresh Debian 12, to install Cairn on
   gpg gpg-agent  # sign the repositories on which this script is tested

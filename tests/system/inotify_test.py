@@ -6,6 +6,7 @@ import fcntl
 import os
 import random
 import select
+import shutil
 import signal
 import struct
 import subprocess
@@ -120,9 +121,9 @@ def programs_keep_their_names_and_mounts(cluster):
         with running(f"{mount.path}/run", "infinity"):
             run(["sh", "-c", "echo >> run"], cwd=writer)
             assert ("close_write", "run") not in events_until_marker(cluster, mount, watcher, writer, "marker-running")
-            assert any("IN_CLOSE_WRITE" in line for line in mount.events("mount.inotify_attrib"))
+            wait_for("the log", lambda: any("IN_CLOSE_WRITE" in line for line in mount.events("mount.inotify_attrib")))
         with repeating(lambda: run([f"{mount.path}/run", "0"])):  # fails with ETXTBSY if the replayer has it open
-            wait_for("IN_CLOSE_WRITE", lambda: run(["sh", "-c", ": >> run"], cwd=writer) and ("close_write", "run") in watcher.read(0.2))
+            wait_for("IN_CLOSE_WRITE", lambda: run(["sh", "-c", "echo >> run"], cwd=writer) and ("close_write", "run") in watcher.read(0.2))
 
 
 def a_directory_that_was_found_first_gets_its_event(cluster):
@@ -145,9 +146,44 @@ def a_directory_that_was_found_first_gets_its_event(cluster):
             assert {("create", "listed"), ("create", "covered"), ("moved_to", "moved"), ("attrib", "entered"), ("attrib", "opened")} <= events, events
             assert not {("create", "entered"), ("create", "opened")} & events, events
             assert f" {mount.path}/covered/inner " in read("/proc/self/mountinfo").decode()
-            assert any('"./entered"' in line for line in mount.events("mount.inotify_attrib"))
+            wait_for("the log", lambda: any('"./entered"' in line for line in mount.events("mount.inotify_attrib")))
         wait_for("the postponed events", lambda: events.update(watcher.read(1)) or {("create", "entered"), ("create", "opened")} <= events)
     assert not any(path.startswith(".cairn") for _, path in events), events
+
+
+CHOKIDAR = """require("chokidar").watch(".").on("all", (event, path) => console.log(event, path)).on("ready", () => console.log("ready ."))"""
+
+
+def files_in(top):
+    return {os.path.relpath(f"{directory}/{name}", top) for directory, _, names in os.walk(top) for name in names}
+
+
+def lsyncd_and_chokidar_miss_nothing(cluster):
+    assert shutil.which("lsyncd"), "lsyncd is missing: deploy/install-deps.sh --test installs it"
+    writer, mount = start_pair(cluster)
+    run(["sh", "-ec", "mkdir -p site staging/album; echo 1 > site/index; echo 1 > site/old; echo 1 > staging/album/photo"], cwd=writer)
+    site, copy, log = f"{mount.path}/site", f"{cluster.folder}/copy", f"{cluster.folder}/chokidar.out"
+
+    def last_events():
+        return {path: event for event, path in map(str.split, read(log).decode().splitlines())}
+
+    def wait_for_both(what):
+        wait_for(f"lsyncd's copy of {what}", lambda: run(["diff", "-r", f"{writer}/site", copy], check=False).returncode == 0)
+        wait_for(f"chokidar's events of {what}",
+                 lambda: {path for path, event in last_events().items() if event in ("add", "change")} == files_in(copy))
+
+    with (open(log, "w") as output, running("lsyncd", "-nodaemon", "-log", "scarce", "-delay", "1", "-rsync", site, copy),
+          running("node", "-e", CHOKIDAR, cwd=site, stdout=output, env={**os.environ, "NODE_PATH": "/usr/share/nodejs"})):
+        wait_for("chokidar", lambda: "ready" in last_events().values())
+        write(f"{writer}/site/first")
+        wait_for_both("the first files")
+        with events_held_back(mount):
+            run(["sh", "-ec", "mkdir -p a/deep b; echo 1 > a/deep/upload; mv ../staging/album .; rm old"], cwd=f"{writer}/site")
+            run(["ls", "-lR", site])
+        wait_for_both("new directories")
+        run(["sh", "-ec", "for d in a a/deep b album; do echo 1 > $d/later; done; echo 22 > tmp; mv tmp index"], cwd=f"{writer}/site")
+        wait_for_both("later files")
+        wait_for("chokidar's event of a replaced file", lambda: "change index" in read(log).decode())
 
 
 class Churn(threading.Thread):
@@ -199,6 +235,7 @@ def no_replay_reaches_the_tree_through_kills_and_remounts(cluster):
                     name = wait_for("a leader", cluster.leader)
                     cluster.kill(name)
                     cluster.start(name)
+                    wait_for("the next leader", cluster.leader)  # a remount waits only for seconds
                 (mount.remount if number % 4 == 3 else mount.kill)()
         finally:
             churn.stopping.set()
@@ -349,7 +386,7 @@ def the_option_says_what_it_needs(cluster):
 
 if __name__ == "__main__":
     main([events_are_those_of_local_changes, programs_keep_their_names_and_mounts, a_directory_that_was_found_first_gets_its_event,
-          no_replay_reaches_the_tree_through_kills_and_remounts,
+          lsyncd_and_chokidar_miss_nothing, no_replay_reaches_the_tree_through_kills_and_remounts,
           a_list_that_returns_repeats_no_events, a_watch_needs_no_cached_parents_and_no_rights_of_root, moves_keep_their_events_without_cached_parents,
           a_root_that_only_leads_to_an_export_is_not_silent, fanotify_is_heard_and_hidden_watchers_are_logged_once,
           the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)
