@@ -428,7 +428,8 @@ Task<Result<void>> ChangeReplay::replay(const ForeignChange* change) {
   }
   const bool has_name = !change->place.name.empty();
   Result<Outcome> outcome = co_await tell_inode(change->replaced);
-  if (outcome && (!has_name || change->kind == ChangeKind::kRemoved || change->with_content))
+  // Another IN_ATTRIB would make watchers look at a postponed directory, and so postpone it again.
+  if (outcome && change->postponed == 0 && (!has_name || change->kind == ChangeKind::kRemoved || change->with_content))
     outcome = co_await tell_inode(change->inode);
   if (outcome && !has_name) outcome = co_await tell_inode(change->place.directory);
   for (int attempt = 0; outcome && has_name && attempt < kReplayAttempts; ++attempt) {
