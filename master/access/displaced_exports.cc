@@ -76,12 +76,14 @@ Warning warn_of_displaced(const RecordReader& records, const ExportRule& rule, c
   const std::string accept =
       exists ? "add the export again at the path that 'cairn export list' shows"
              : fmt::format("run 'cairn export remove {} --client {}'", path, shell_word(rule.client));
-  return make_warning(WarningCode::kExportDisplaced,
-                      fmt::format("the export of {} to {} has {} with its directory. Another directory has that path "
-                                  "now, where the wider export of {} to {} applies",
-                                  rule.path, rule.client, exists ? "moved away" : "ended", wider.path, wider.client),
-                      fmt::format("limit the new directory with 'cairn export add {} {}'. If it needs no limit, {}",
-                                  path, options_of_export(rule), accept));
+  return make_warning(
+      WarningCode::kExportDisplaced,
+      fmt::format("the export of {} to {} has {} with its directory. Another directory has that path "
+                  "now, where the wider export of {} to {} applies",
+                  rule.path, rule.client, exists ? "moved away" : "ended", wider.path, wider.client),
+      fmt::format("if the new directory succeeds the old one, give {} the same rights there, with 'cairn "
+                  "export add {} {}'. If it is unrelated, that could open it too far: then {}",
+                  rule.client, path, options_of_export(rule), accept));
 }
 
 std::vector<Warning> find_displaced_exports(const RecordReader& records, const ExportRules& rules) {
