@@ -47,7 +47,7 @@ Result<int> run_prune(const MirrorArguments& arguments) {
              counted(done->deleted, "received state", "received states"), human_bytes(done->kept_bytes));
   if (done->locked > 0)
     print_line("  kept: {} locked; the last lock ends in {}", done->locked, human_duration_ms(done->locked_ms));
-  if (done->needed > 0) print_line("  kept: {} that a mirror, a failback or a clone still needs", done->needed);
+  if (done->needed > 0) print_line("  kept: {} that another site or a clone still needs", done->needed);
   return kExitOk;
 }
 
@@ -139,7 +139,7 @@ void add_mirror_commands(CLI::App& app, Action& action) {
   prune->add_flag("--dry-run", arguments->prune.dry_run, "Only print their number, and the space that they keep");
   prune->footer(
       "It leaves all other snapshots, and the states that are locked, kept with 'cairn mirror keep', or needed by a "
-      "mirror.");
+      "mirror. Run it after the failback: a site that was restored from a backup may need an older state.");
 
   CLI::App* revert =
       add("revert", "Bring a mirror back to one of its snapshots; its content stays as a snapshot", run_revert);

@@ -35,7 +35,9 @@ void print_leftover_states(const std::vector<LeftoverStates>& directories) {
     print_line("{} keeps {} from its time as a mirror{}, with up to {} of old data per copy", states.path,
                counted(states.count, "snapshot", "snapshots"),
                states.locked == 0 ? "" : fmt::format(" ({} locked)", states.locked), human_bytes(states.kept_bytes));
-    print_line("  nothing expires that history; 'cairn mirror prune MOUNTPOINT{}' deletes it", shell_word(states.path));
+    print_line(
+        "  nothing expires that history, and a failback may need it. 'cairn mirror prune MOUNTPOINT{}' deletes it",
+        shell_word(states.path));
   }
 }
 

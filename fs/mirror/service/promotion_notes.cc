@@ -65,8 +65,8 @@ Task<std::vector<std::string>> promotion_notes(Site& site, const SiteInfo* befor
       std::ranges::count_if(before->states, [](const MirrorState& one) { return one.arrived_at != 0; });
   if (received > 0) {
     notes.push_back(fmt::format(
-        "its received snapshots ({}) no longer expire, and keep all data that you change or remove from now on. When "
-        "you no longer need that history, {} deletes them; --dry-run shows what that frees",
+        "its received snapshots ({}) no longer expire, and keep all data that you change or remove from now on. "
+        "After the failback, when you no longer need that history, {} deletes them; --dry-run shows what that frees",
         received, site.command("prune")));
   }
   if (before->mirror && before->mirror->demoted) co_return notes;  // its own schedules just resume
