@@ -1,5 +1,6 @@
 #include "common/runtime/data_place.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <errno.h>
 #include <fcntl.h>
@@ -93,15 +94,17 @@ std::optional<std::string> unmounted_above(const std::string& folder, const std:
   if (wanted.empty()) return std::nullopt;
   const auto mounted = places_in(mounts);
   std::error_code failed;
-  const std::filesystem::path named = std::filesystem::absolute(folder, failed).lexically_normal();
-  // A line may reach its mountpoint through a symbolic link, as where /srv is /var/srv. Only the directory's own path
-  // is resolved, because the other mountpoints may hang.
-  std::map<std::string, std::string> aliases;  // by the real path
-  for (std::filesystem::path place = named; place.has_relative_path(); place = place.parent_path()) {
-    if (wanted.contains(place)) aliases[std::filesystem::weakly_canonical(place, failed)] = place;
-  }
-  std::filesystem::path place = std::filesystem::weakly_canonical(std::filesystem::absolute(folder, failed), failed);
+  const std::filesystem::path named = std::filesystem::absolute(folder, failed);
+  std::filesystem::path place = std::filesystem::weakly_canonical(named, failed);
   if (failed) return std::nullopt;
+  // A line may reach its mountpoint through a symbolic link, as where /srv is /var/srv. Other mountpoints may hang, so
+  // only those are resolved whose last name is part of the directory's path.
+  std::map<std::string, std::string> aliases;  // by the real path
+  for (const auto& line : wanted) {
+    const std::filesystem::path mountpoint = line.first, name = mountpoint.filename();
+    if (std::ranges::count(named, name) + std::ranges::count(place, name) > 0)
+      aliases[std::filesystem::weakly_canonical(mountpoint, failed)] = mountpoint;
+  }
   for (; place.has_relative_path(); place = place.parent_path()) {
     const std::string name = place.string();
     if (mounted.contains(name)) return std::nullopt;

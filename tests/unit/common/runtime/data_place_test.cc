@@ -48,6 +48,7 @@ TEST(DataPlace, ALineOfFstabMayLeadThroughASymbolicLink) {
   const auto above = [&] { return unmounted_above(top + "/srv/disk1/cairn", top + "/fstab", top + "/mounts"); };
   std::ofstream(top + "/mounts") << "/dev/sda " << top << "/var ext4 rw 0 0\n";
   EXPECT_EQ(above(), top + "/srv/disk1");
+  EXPECT_EQ(unmounted_above(top + "/var/srv/disk1/cairn", top + "/fstab", top + "/mounts"), top + "/srv/disk1");
   std::ofstream(top + "/mounts") << "/dev/sdb " << top << "/var/srv/disk1 ext4 rw 0 0\n";
   EXPECT_EQ(above(), std::nullopt);
   std::filesystem::remove_all(top);
