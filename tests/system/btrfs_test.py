@@ -6,6 +6,7 @@ import sys
 
 from local_cluster import CAIRN, main, run, wait_for
 from support.filling import MIB, SETTINGS, check_file, write_file
+from support.tree_tools import cairn_json
 
 FILES = 128  # space is then short enough to clean the segment that is still being filled
 
@@ -15,6 +16,8 @@ def deleting_every_second_file_frees_half_of_the_space(cluster):
     cluster.configure({**SETTINGS, "master": {"cluster": {"delete_grace": '"1s"', "default_goal": "1"}}})
     cluster.give_disk("chunkserver-1", "300m", "btrfs")
     cluster.up()
+    wait_for("the disk below Btrfs, which SMART needs",
+             lambda: any(disk["device"].startswith("loop") for disk in cairn_json("server", "disks", "--master", cluster.masters())))
     mnt = cluster.mount()
     for i in range(FILES):
         assert write_file(f"{mnt}/{i}", i, 1) == 0
