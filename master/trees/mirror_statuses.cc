@@ -11,13 +11,13 @@
 #include "common/base/shell_word.h"
 #include "common/namespace/mirror_fields.h"
 #include "common/namespace/mirror_phase.h"
+#include "common/namespace/mirror_status_limit.h"
 #include "master/namespace/mirror/mirror_reads.h"
 #include "master/namespace/mirror/mirror_states.h"
 
 namespace cairn {
 namespace {
 
-constexpr size_t kMirrorStatusesMax = 200;
 constexpr size_t kLeftoverDirectoriesMax = 20;
 constexpr int64_t kClockErrorMaxNs = 60'000'000'000;
 constexpr uint64_t kComparisonMsMax = 30ULL * 24 * 3600 * 1000;

@@ -14,6 +14,7 @@
 #include "common/runtime/resource_limits.h"
 #include "fs/admin/cluster/ask_masters.h"
 #include "fs/admin/files/mounted_file.h"
+#include "fs/admin/mirror/reported_mirrors.h"
 #include "fs/admin/mirror/source_command.h"
 #include "fs/admin/run_on_loop.h"
 #include "fs/admin/trees/snapshot_restore.h"
@@ -349,13 +350,9 @@ Result<std::vector<MirrorStatus>> mirror_statuses(const MirrorPlace& place) {
   Result<StatusReply> status = run_task(
       *world, ask_masters(*world, Cluster(*masters, site->cluster), StatusRequest{.sessions_max = 1}, kAskLimit));
   if (!status) return status.error();
-  if (place.path.empty()) return std::move(status->mirrors);
-  const std::string path = without_trailing_slashes(std::filesystem::path("/") / place.path);
-  std::erase_if(status->mirrors, [&](const MirrorStatus& one) {
-    return site->directory ? one.directory != site->directory : one.path != path;
-  });
-  if (status->mirrors.empty()) return Error(ErrorCode::kNotFound, "it is neither a mirror nor the source of one");
-  return std::move(status->mirrors);
+  if (place.path.empty()) return reported_mirrors(std::move(*status), {}, "");
+  return reported_mirrors(std::move(*status), site->directory,
+                          without_trailing_slashes(std::filesystem::path("/") / place.path));
 }
 
 }  // namespace cairn

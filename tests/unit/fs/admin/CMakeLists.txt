@@ -9,5 +9,6 @@ cairn_test(admin_test
     metadata/scratch_memory_test.cc
     cluster/server_names_test.cc
     trees/trash_removals_test.cc
+    mirror/reported_mirrors_test.cc
     mirror/unit_options_test.cc
   DEPS cairn::admin cairn::mirror_commands cairn::trash_removals)
