@@ -88,6 +88,7 @@ Task<int> SimKernel::replay_at_name(ReplayCall call, uint32_t look) {
   Sys<InodePtr> inode{.value = at.directory};
   if (!call.at.name.empty()) inode = co_await look_up(at.directory, call.at.name, look);
   if (!inode) co_return inode.error;
+  if (call.kind == ReplayCall::Kind::kCloseWrite && inode.value->number != call.opens.value) co_return EIO;
   const int error = co_await replay_on_inode(call.kind, inode.value, look);
   if (error != 0) co_return error;
   // An event of a name that a program has removed meanwhile is like one of an open file without a name.

@@ -137,17 +137,24 @@ def a_directory_that_was_found_first_gets_its_event(cluster):
         stack.callback(run, ["umount", "--lazy", bound])
         with contextlib.ExitStack() as users:
             with events_held_back(mount):
-                run(["sh", "-ec", "mkdir -p listed covered/inner entered/inner opened; mv staging/moved ."], cwd=writer)
+                run(["sh", "-ec", "mkdir -p listed covered/inner entered/inner opened run; cp /bin/sleep run; mv staging/moved ."], cwd=writer)
                 run(["ls", "-l", mount.path])
                 stack.enter_context(tmpfs_on(f"{mount.path}/covered/inner"))
                 users.enter_context(running("sleep", "infinity", cwd=f"{mount.path}/entered/inner"))
+                users.enter_context(running(f"{mount.path}/run/sleep", "infinity"))
                 users.callback(os.close, os.open(f"{bound}/opened", os.O_PATH))
             events = set(events_until_marker(cluster, mount, watcher, writer, "in-use"))
-            assert {("create", "listed"), ("create", "covered"), ("moved_to", "moved"), ("attrib", "entered"), ("attrib", "opened")} <= events, events
-            assert not {("create", "entered"), ("create", "opened")} & events, events
+            first = {("create", "listed"), ("create", "covered"), ("moved_to", "moved"), ("attrib", "entered"), ("attrib", "opened"), ("attrib", "run")}
+            wait_for("the first events", lambda: events.update(watcher.read(0.1)) or first <= events)
             assert f" {mount.path}/covered/inner " in read("/proc/self/mountinfo").decode()
             wait_for("the log", lambda: any('"./entered"' in line for line in mount.events("mount.inotify_attrib")))
-        wait_for("the postponed events", lambda: events.update(watcher.read(1)) or {("create", "entered"), ("create", "opened")} <= events)
+            stack.enter_context(Watcher(mount.path, "entered"))  # this watch does not serve the first watcher
+            mount.remount()
+            events.update(events_until_marker(cluster, mount, watcher, writer, "remounted"))
+            postponed = {("create", "entered"), ("create", "opened"), ("create", "run")}
+            assert not postponed & events, events
+            assert f" {mount.path}/covered/inner " in read("/proc/self/mountinfo").decode()
+        wait_for("the postponed events", lambda: events.update(watcher.read(1)) or postponed <= events)
     assert not any(path.startswith(".cairn") for _, path in events), events
 
 

@@ -27,7 +27,6 @@ constexpr Duration kSubstituteLogPause = std::chrono::minutes(1);
 // The event of a directory that is in use is tried again. The pauses double, and end after 14 minutes in all.
 constexpr Duration kFirstPostponement = std::chrono::milliseconds(200);
 constexpr int kPostponementsMax = 12;
-constexpr size_t kPostponedDirectoriesMax = 1024;  // each attempt searches /proc
 
 Finds ghost_kind(bool is_directory) {
   return is_directory ? Finds::kGhostDirectory : Finds::kGhostFile;
@@ -107,7 +106,7 @@ void ChangeReplay::log_missing_event(InodeId directory) {
 }
 
 void ChangeReplay::log_substitute(const ReplayName& name, std::string_view event) {
-  if (queue_.watchers_of(name.directory) + queue_.watchers_of(name.inode) > 0 && may_log(event, kSubstituteLogPause))
+  if ((queue_.is_watched(name.directory) || queue_.is_watched(name.inode)) && may_log(event, kSubstituteLogPause))
     log_info("mount.inotify_attrib", "path={} instead_of={}", shown_path(name), event);
 }
 
@@ -180,6 +179,8 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::call(Kind kind, Sight at, Sigh
   ReplayCall order{.kind = kind, .at = {**at_path, at.name.name}, .to = {**to_path, to.name.name}};
   if (const ReplayName& name = kind == Kind::kMove ? to.name : at.name; name.finds == Finds::kNothingIfAside)
     order.aside = aside_name(name.outdated);
+  if (kind == Kind::kCloseWrite)
+    order.opens = at.name.finds == Finds::kGhostFile ? ghost_of(at.name.inode.value, false) : at.name.inode;
   rules_.announce({.kind = kind, .at = std::move(at.name), .to = std::move(to.name)});
   const Result<void> made = co_await replayer_.call(std::move(order));
   const Outcome outcome = rules_.finish();
@@ -246,25 +247,25 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::arrive(Sight to, bool is_direc
   co_return outcome;
 }
 
-// For a directory that a program here has found before its event. Watchers that have found it themselves need none.
-// The walk for IN_ATTRIB also brings the directory back if a failed call has left it aside.
+// For a directory that a program here has found before its event. Watchers that have found it themselves need none,
+// unless it was moved: they may know it under its old name. The walk for IN_ATTRIB also brings the directory back if
+// a failed call has left it aside.
 Task<Result<ChangeReplay::Outcome>> ChangeReplay::arrive_live(Sight to, bool moves) {
   const bool sees_programs = mode_ != InotifyMode::kAll;
   const bool is_owed =
-      !sees_programs || queue_.watchers_of(to.name.directory) > (moves ? 0 : queue_.watchers_of(to.name.inode));
+      !sees_programs || queue_.has_watcher_without(to.name.directory, moves ? InodeId() : to.name.inode);
+  if (is_owed && sees_programs && !queue_.may_search(*present_, mount_.clock.now())) {
+    postpone(to.name, moves, std::max(present_->postponed, 1), Duration::zero());
+    co_return Outcome::kRaised;
+  }
   Result<Outcome> outcome = Outcome::kFailed;
   if (is_owed && sees_programs) outcome = co_await call_aside(to, moves);
   if (!outcome || *outcome == Outcome::kRaised) co_return outcome;
   outcome = co_await raise_attributes(to);
   if (!outcome || *outcome == Outcome::kOvertaken || !is_owed) co_return outcome;
-  if (sees_programs && postponed_before_ < kPostponementsMax && postponing_ < kPostponedDirectoriesMax) {
+  if (sees_programs && present_->postponed < kPostponementsMax) {
     log_substitute(to.name, moves ? "IN_MOVED_TO,IN_ISDIR" : "IN_CREATE,IN_ISDIR");
-    tasks_.spawn(postpone({.kind = ChangeKind::kCreated,
-                           .type = FileType::kDirectory,
-                           .with_content = moves,
-                           .inode = to.name.inode,
-                           .place = {.directory = to.name.directory, .name = to.name.name},
-                           .postponed = postponed_before_ + 1}));
+    postpone(to.name, moves, present_->postponed + 1, kFirstPostponement * (1 << present_->postponed));
   } else if (may_log("in use", kWarningPause)) {
     log_warning("mount.inotify_gap", "path={} reason={}", shown_path(to.name),
                 quoted("programs here may be using this new directory, so it got only IN_ATTRIB. Recursive watchers "
@@ -285,16 +286,21 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::call_aside(Sight to, bool move
   Task<Result<Outcome>> raised =
       moves ? call(Kind::kMove, in_ghost_home(to.name.inode).finding(Finds::kGhostDirectory), to)
             : call(Kind::kCreateDirectory, to);
+  const TimePoint began = mount_.clock.now();
   const Result<Outcome> outcome = co_await std::move(raised);
+  queue_.searched(began, mount_.clock.now());
   co_return outcome;
 }
 
-Task<void> ChangeReplay::postpone(ForeignChange change) {
-  ++postponing_;
-  (void)co_await tasks_.sleep_for(kFirstPostponement * (1 << (change.postponed - 1)));
-  --postponing_;
-  queue_.add(std::move(change));
-  changed_.notify_all();
+void ChangeReplay::postpone(const ReplayName& name, bool moves, int times, Duration pause) {
+  queue_.postpone({.kind = ChangeKind::kCreated,
+                   .type = FileType::kDirectory,
+                   .with_content = moves,
+                   .inode = name.inode,
+                   .place = {.directory = name.directory, .name = name.name},
+                   .due = mount_.clock.now() + pause,
+                   .postponed = times,
+                   .serial = present_->serial});
 }
 
 // Each half is a move from or to the ghosts' directory.
@@ -394,6 +400,11 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch(const ForeignChange* cha
       co_return outcome;
     }
     outcome = co_await call(kind, at->finding(ghost_kind(is_directory)));
+    // If a program has found the file meanwhile, the replayer has got it from the kernel's cache, and not opened it.
+    const KernelInode* directory = kernel_inode(change->place.directory);
+    if (outcome && *outcome == Outcome::kFailed && directory != nullptr &&
+        directory->names().inode_of(change->place.name) == change->inode)
+      outcome = Outcome::kOvertaken;
   }
   if (!outcome || is_same || *outcome == Outcome::kOvertaken) co_return outcome;
   const Result<Outcome> told = co_await tell_inode(change->inode);
@@ -420,7 +431,11 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::replay_once(const ForeignChang
 }
 
 Task<Result<void>> ChangeReplay::replay(const ForeignChange* change) {
-  postponed_before_ = change->postponed;
+  present_ = change;
+  if (change->postponed > 0 && !queue_.may_search(*change, mount_.clock.now())) {
+    queue_.postpone(*change);
+    co_return Result<void>();
+  }
   if (change->postponed > 0) {  // later changes of the name may have had their events
     const Result<Entry> entry = co_await mount_.file_system.lookup(change->place.directory, change->place.name);
     if (!entry && is_masters_trouble(entry.code())) co_return entry.error();

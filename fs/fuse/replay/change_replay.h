@@ -20,16 +20,9 @@ namespace cairn {
 
 class ChangeReplay {
  public:
-  // Postponed changes return to `queue`, and `changed` is then notified.
   ChangeReplay(fuse_ops::Mount& mount, ReplayRules& rules, Replayer& replayer, InotifyMode mode, ReplayQueue& queue,
-               Condition& changed, TaskGroup& tasks)
-      : mount_(mount),
-        rules_(rules),
-        replayer_(replayer),
-        mode_(mode),
-        queue_(queue),
-        changed_(changed),
-        tasks_(tasks) {}
+               TaskGroup& tasks)
+      : mount_(mount), rules_(rules), replayer_(replayer), mode_(mode), queue_(queue), tasks_(tasks) {}
 
   // The kernel has names that only the mount's previous process knew, and programs may have changed any name.
   void taken_over() { taken_over_ = mount_.clock.now(); }
@@ -76,7 +69,7 @@ class ChangeReplay {
   Task<Result<Outcome>> arrive(Sight to, bool is_directory, bool moves);
   Task<Result<Outcome>> arrive_live(Sight to, bool moves);
   Task<Result<Outcome>> call_aside(Sight to, bool moves);
-  Task<void> postpone(ForeignChange change);
+  void postpone(const ReplayName& name, bool moves, int times, Duration pause);
   Task<Result<Outcome>> move(const ForeignChange* change);
   Task<Result<Outcome>> move_in_halves(Sight from, Sight to, bool is_directory);
   Task<Result<Outcome>> touch(const ForeignChange* change);
@@ -87,13 +80,11 @@ class ChangeReplay {
   Replayer& replayer_;
   const InotifyMode mode_;
   ReplayQueue& queue_;
-  Condition& changed_;
   TaskGroup& tasks_;
   std::optional<TimePoint> taken_over_;
   std::map<std::string_view, TimePoint> next_log_;  // by subject, which is a literal
-  int postponed_before_ = 0;                        // of the present change
-  size_t postponing_ = 0;                           // tasks of postpone()
-  InodeId modified_;  // the last live file that has got IN_MODIFY, and when
+  const ForeignChange* present_ = nullptr;          // valid during replay()
+  InodeId modified_;                                // the last live file that has got IN_MODIFY, and when
   TimePoint modified_at_{};
 };
 

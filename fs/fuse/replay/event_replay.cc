@@ -13,6 +13,7 @@ constexpr Duration kNewWatchWithin = std::chrono::milliseconds(30);
 constexpr int kScanPauseFactor = 20;  // so scans take at most 5 % of a core
 constexpr Duration kScanPauseMax = std::chrono::seconds(10);
 constexpr Duration kWatchesKnownFor = std::chrono::seconds(10);  // programs also remove watches
+constexpr Duration kResumePause = std::chrono::milliseconds(200);
 constexpr Duration kReplayFailurePause = std::chrono::seconds(1);
 
 constexpr Duration kBurstShowsWithin = std::chrono::milliseconds(70);
@@ -30,7 +31,7 @@ EventReplay::EventReplay(World& world, fuse_ops::Mount& mount, KernelChannel& ch
       changed_(world.executor()),
       rules_(mount.inodes, [&mount](InodeId inode) { return mount.file_system.is_open_for_writing(inode); }),
       gate_(mount, channel, rules_, replayer),
-      changes_(mount, rules_, replayer, mode, queue_, changed_, tasks_),
+      changes_(mount, rules_, replayer, mode, queue_, tasks_),
       lists_(mount, queue_, changed_, tasks_, memory, std::move(root_path)),
       tasks_(world.executor(), world.clock()) {}
 
@@ -40,6 +41,7 @@ void EventReplay::begin(bool has_taken_over) {
   tasks_.spawn(lists_.find_lists());
   tasks_.spawn(scan_watches());
   tasks_.spawn(replay_changes());
+  tasks_.spawn(resume_postponed());
 }
 
 Task<void> EventReplay::stop() {
@@ -76,22 +78,37 @@ Task<void> EventReplay::replay_changes() {
     co_await wait_for_end_of_burst(waiting_since + kBurstWaitMax);
     waiting_since = mount_.clock.now();
     const uint64_t end = queue_.next_serial();
-    for (const ForeignChange* change = queue_.begin_next(end); change != nullptr && !tasks_.stop_requested();
-         change = queue_.begin_next(end))
+    while (!tasks_.stop_requested()) {
+      const ForeignChange* change = queue_.begin_next(end);
+      if (change == nullptr) break;
       co_await replay(change);
+    }
   }
 }
 
+// A change that the stop has interrupted is not done, so the mount's next process reads it again.
 Task<void> EventReplay::replay(const ForeignChange* change) {
-  while (!tasks_.stop_requested()) {
+  while (true) {
     const Result<void> done = co_await changes_.replay(change);
     if (done) break;
     co_await pause_after(done.error());
+    if (tasks_.stop_requested()) co_return;
   }
-  replayed_.add(1);
+  if (change->postponed == 0) replayed_.add(1);
   queue_.done();
   lists_.keep_positions();
   changed_.notify_all();
+}
+
+Task<void> EventReplay::resume_postponed() {
+  while (!tasks_.stop_requested()) {
+    if (!queue_.has_postponed()) {
+      co_await changed_.wait();
+      continue;
+    }
+    (void)co_await tasks_.sleep_for(kResumePause);
+    if (queue_.resume(mount_.clock.now())) changed_.notify_all();
+  }
 }
 
 Task<Result<std::vector<InodeId>>> EventReplay::find_watched() {

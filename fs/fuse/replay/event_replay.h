@@ -29,6 +29,7 @@ class EventReplay {
   Task<void> replay_changes();
   Task<void> wait_for_end_of_burst(TimePoint at_most);
   Task<void> replay(const ForeignChange* change);
+  Task<void> resume_postponed();
   Task<void> scan_watches();
   Task<Result<std::vector<InodeId>>> find_watched();
   Task<void> pause_after(Error error);

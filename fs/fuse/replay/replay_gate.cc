@@ -112,7 +112,7 @@ void ReplayGate::answer(const ReplayRequest& request, const ReplayVerdict& verdi
     case ReplayVerdict::Kind::kGhostAttributes:
       return send(fuse_attr_out{.attr = ghost_attr(verdict.inode)});
     case ReplayVerdict::Kind::kEntry:
-      return mount_.tasks.spawn(answer_entry(request.number, verdict.inode));
+      return mount_.tasks.spawn(answer_entry(request.number, verdict.inode, is_aside_name(request.name)));
     case ReplayVerdict::Kind::kAttributes:
       return mount_.tasks.spawn(answer_attributes(request.number, verdict.inode));
     case ReplayVerdict::Kind::kHandle:
@@ -122,12 +122,17 @@ void ReplayGate::answer(const ReplayRequest& request, const ReplayVerdict& verdi
   }
 }
 
-// The attributes must be the present ones: the kernel may check a program's permissions against them.
-Task<void> ReplayGate::answer_entry(uint64_t request, InodeId id) {
+// The attributes must be the present ones: the kernel may check a program's permissions against them. A program may
+// enter a directory while they are read.
+Task<void> ReplayGate::answer_entry(uint64_t request, InodeId id, bool moves_aside) {
   const InodeRef inode = mount_.inodes.get(id);
   const Result<AttributesView> view = co_await mount_.file_system.get_attributes(id);
   if (!view && (inode->lookups() == 0 || (!inode->is_directory() && !view.failed_with(ErrorCode::kStale)))) {
     channel_.answer_without_effect(request, view.error().as_errno());
+    co_return;
+  }
+  if (moves_aside && !rules_.confirm_aside()) {
+    channel_.answer_without_effect(request, ENOMEM);
     co_return;
   }
   // Without a timeout, a file keeps the size that the kernel has.

@@ -25,7 +25,7 @@ class ReplayGate {
   bool takes_ticket(const ReplayRequest& request);
   void note_request(const ReplayRequest& request, const ReplayVerdict& verdict);
   void answer(const ReplayRequest& request, const ReplayVerdict& verdict);
-  Task<void> answer_entry(uint64_t request, InodeId id);
+  Task<void> answer_entry(uint64_t request, InodeId id, bool moves_aside);
   Task<void> answer_attributes(uint64_t request, InodeId id);
 
   fuse_ops::Mount& mount_;

@@ -7,6 +7,12 @@
 namespace cairn {
 namespace {
 
+constexpr int kSearchCostFactor = 10;  // so searches take at most 10 % of the time
+constexpr Duration kSearchCostMax = std::chrono::seconds(10);
+// Postponed changes have more credit, so that new ones cannot starve them.
+constexpr Duration kNewSearchCredit = std::chrono::seconds(1);
+constexpr Duration kPostponedSearchCredit = std::chrono::seconds(2);
+
 bool is_same_name(const ForeignChange::Place& one, const ForeignChange::Place& other) {
   return one.directory && one.directory == other.directory && one.name == other.name;
 }
@@ -88,13 +94,35 @@ const ForeignChange* ReplayQueue::begin_next(uint64_t end) {
   return &*current_;
 }
 
+bool ReplayQueue::resume(TimePoint now) {
+  if (searches_paid_ > now + kPostponedSearchCredit) return false;
+  size_t resumed = 0;
+  for (auto next = postponed_.begin(); next != postponed_.end() && resumed < kResumedMax;) {
+    const auto one = next++;
+    if (now < one->second.due) continue;
+    const auto place = std::ranges::upper_bound(aside_, one->first, {}, &ForeignChange::serial);
+    aside_.insert(place, std::move(postponed_.extract(one).mapped()));
+    ++resumed;
+  }
+  return resumed > 0;
+}
+
+bool ReplayQueue::may_search(const ForeignChange& change, TimePoint now) const {
+  return searches_paid_ <= now + (change.postponed > 0 ? kPostponedSearchCredit : kNewSearchCredit);
+}
+
+void ReplayQueue::searched(TimePoint began, TimePoint ended) {
+  searches_paid_ = std::max(searches_paid_, began) + std::min((ended - began) * kSearchCostFactor, kSearchCostMax);
+}
+
 uint64_t ReplayQueue::decidable_end() const {
   const uint64_t waiting = ready_.empty() ? next_serial_ : ready_.begin()->first;
   return current_ ? std::min(current_->serial, waiting) : waiting;
 }
 
 uint64_t ReplayQueue::oldest_serial() const {
-  return aside_.empty() ? decidable_end() : std::min(decidable_end(), aside_.front().serial);
+  const uint64_t oldest = aside_.empty() ? decidable_end() : std::min(decidable_end(), aside_.front().serial);
+  return postponed_.empty() ? oldest : std::min(oldest, postponed_.begin()->first);
 }
 
 bool ReplayQueue::needs_scan(uint64_t end, const std::function<bool(InodeId)>& kernel_has) const {
@@ -110,7 +138,14 @@ void ReplayQueue::drop_aside(uint64_t end) {
 
 // A change that turns out to be watched may create a directory, so the ones after it must wait for the next scan.
 void ReplayQueue::scanned(uint64_t end, const std::vector<InodeId>& watched) {
-  watched_ = {watched.begin(), watched.end()};
+  watched_.clear();
+  for (size_t watcher = 0; const InodeId inode : watched) {
+    if (inode) {
+      watched_.emplace(inode, watcher);
+    } else {
+      ++watcher;
+    }
+  }
   for (ForeignChange& change : std::exchange(aside_, {})) {
     if (is_watched(change)) {
       make_ready(std::move(change));
@@ -120,8 +155,19 @@ void ReplayQueue::scanned(uint64_t end, const std::vector<InodeId>& watched) {
   }
   drop_aside(std::min(end, decidable_end()));
   if (!std::exchange(has_gap_, false)) return;
-  for (const InodeId inode : std::set(watched.begin(), watched.end()))
-    add({.inode = inode});
+  for (const InodeId inode : std::set(watched.begin(), watched.end())) {
+    if (inode) add({.inode = inode});
+  }
+}
+
+bool ReplayQueue::has_watcher_without(InodeId watched, InodeId missing) const {
+  const auto watchers_of = [this](InodeId inode) {
+    std::set<size_t> watchers;
+    for (auto [one, end] = watched_.equal_range(inode); one != end; ++one)
+      watchers.insert(one->second);
+    return watchers;
+  };
+  return !std::ranges::includes(watchers_of(missing), watchers_of(watched));
 }
 
 }  // namespace cairn

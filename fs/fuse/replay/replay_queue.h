@@ -2,6 +2,9 @@
 // watch, and a scan finds a watch only some time after it was set. So a change without a known watcher is put aside,
 // until a scan that began after it has decided.
 //
+// The event of a new directory that a program has found first needs a search of /proc for its users. It is postponed if
+// there are any, or if such searches have used up their share of the time.
+//
 // Pure; event-loop thread only.
 #pragma once
 
@@ -13,6 +16,7 @@
 #include <set>
 #include <string>
 #include <tuple>
+#include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
@@ -34,7 +38,8 @@ struct ForeignChange {
   Place place;
   Place from;
   TimePoint arrived{};
-  int postponed = 0;    // how often, because programs have used the new directory
+  TimePoint due{};      // of a postponed change
+  int postponed = 0;    // how often
   uint64_t serial = 0;  // set by the queue
 };
 
@@ -43,11 +48,12 @@ class ReplayQueue {
   // Further changes stay in the masters' lists.
   static constexpr size_t kReadyMax = 65'536;
   static constexpr size_t kAsideMax = 16'384;
+  static constexpr size_t kResumedMax = 64;  // at a time
 
   void add(ForeignChange change);
   // Changes are missing, so the next scan adds one for each watched inode.
   void add_gap() { has_gap_ = true; }
-  bool is_full() const { return ready_.size() >= kReadyMax || aside_.size() >= kAsideMax; }
+  bool is_full() const { return ready_.size() + postponed_.size() >= kReadyMax || aside_.size() >= kAsideMax; }
   bool is_busy() const { return current_.has_value(); }
   size_t ready() const { return ready_.size(); }
   size_t size() const { return ready_.size() + aside_.size() + (current_ ? 1 : 0); }
@@ -59,6 +65,14 @@ class ReplayQueue {
   const ForeignChange* begin_next(uint64_t end = UINT64_MAX);
   void done() { current_.reset(); }
 
+  // The change keeps its serial, so the mount's next process reads it again.
+  void postpone(const ForeignChange& change) { postponed_.emplace(change.serial, change); }
+  bool has_postponed() const { return !postponed_.empty(); }
+  // Puts due changes aside, because their watchers may have changed. False if there are none, or no time for searches.
+  bool resume(TimePoint now);
+  bool may_search(const ForeignChange& change, TimePoint now) const;
+  void searched(TimePoint began, TimePoint ended);
+
   uint64_t next_serial() const { return next_serial_; }
   // All changes with lower serials are replayed or dropped.
   uint64_t oldest_serial() const;
@@ -68,27 +82,30 @@ class ReplayQueue {
   uint64_t decidable_end() const;
   // A watch keeps its inode in the kernel. So changes of other inodes need no scan.
   bool needs_scan(uint64_t end, const std::function<bool(InodeId)>& kernel_has) const;
+  // `watched`: see Replayer::find_watched().
   void scanned(uint64_t end, const std::vector<InodeId>& watched);
   void drop_aside(uint64_t end);
-  // As of the last scan.
-  size_t watchers_of(InodeId inode) const { return watched_.count(inode); }
+  // Both as of the last scan.
+  bool is_watched(InodeId inode) const { return watched_.contains(inode); }
+  bool has_watcher_without(InodeId watched, InodeId missing) const;
 
  private:
   using MergeKey = std::tuple<InodeId, ChangeKind, InodeId, std::string>;
 
   static std::optional<MergeKey> merge_key(const ForeignChange& change);
   static bool concerns(const ForeignChange& change, const std::function<bool(InodeId)>& matches);
-  bool is_watched(InodeId inode) const { return watched_.contains(inode); }
   bool is_watched(const ForeignChange& change) const;
   void make_ready(ForeignChange change);
   void put_aside(ForeignChange change);
   void measure(const ForeignChange& change);
 
-  std::map<uint64_t, ForeignChange> ready_;  // both by serial
+  std::map<uint64_t, ForeignChange> ready_;  // all three by serial
   std::deque<ForeignChange> aside_;
+  std::map<uint64_t, ForeignChange> postponed_;
   std::map<MergeKey, std::set<uint64_t>> mergeable_;  // serials in ready_
   std::optional<ForeignChange> current_;
-  std::unordered_multiset<InodeId> watched_;
+  std::unordered_multimap<InodeId, size_t> watched_;  // with a number for each watcher
+  TimePoint searches_paid_{};                         // from then on, past searches are within their share of the time
   BurstMeter burst_;
   std::unordered_set<InodeId> new_directories_;  // below watches, since ready_ was last empty
   uint64_t next_serial_ = 1;

@@ -110,23 +110,36 @@ bool ReplayRules::may_hide(const ReplayName& name) const {
 // A program that has looked the directory up since the call was chosen may have entered it.
 ReplayVerdict ReplayRules::judge_aside(const ReplayRequest& request) {
   if (!call_) return kNoAnswer;
-  ReplayName& name = call_->step.kind == CallKind::kMove ? call_->step.to : call_->step.at;
+  ReplayName& name = call_->new_name();
   if (name.finds != Finds::kNothingIfAside || request.inode != name.directory ||
       request.name != aside_name(name.outdated) || kernels_inode(name.directory, name.name) != name.outdated ||
       !may_hide(name))
     return kNoAnswer;
-  name.finds = Finds::kNothingOnce;
-  ++name.outdated_lookups;
   return {.kind = VerdictKind::kEntry, .inode = name.outdated};
 }
 
-// If a program has looked up a directory that was aside, the kernel has moved it back, and may_hide() is false.
+bool ReplayRules::confirm_aside() {
+  if (!call_) return false;
+  ReplayName& name = call_->new_name();
+  if (name.finds != Finds::kNothingIfAside || kernels_inode(name.directory, name.name) != name.outdated) return false;
+  if (!may_hide(name)) return false;
+  name.finds = Finds::kNothingOnce;
+  ++name.outdated_lookups;
+  return true;
+}
+
+// If a program has looked up a directory that was aside, the kernel has moved it back, and may_hide() is false. If the
+// kernel repeats a call's lookups, it gets the directory back, too.
 ReplayVerdict ReplayRules::judge_named(ReplayName& name, bool& has_asked, const ReplayRequest& request) {
+  if (name.finds == Finds::kReturned) {
+    has_asked = false;
+    return {};
+  }
   has_asked = name.finds == Finds::kTruth || (name.finds != Finds::kNothingIfAside && may_hide(name));
   if (!has_asked) call_->outcome = Outcome::kOvertaken;
   switch (has_asked ? name.finds : Finds::kTruth) {
     case Finds::kNothingOnce:
-      name.finds = Finds::kTruth;
+      name.finds = Finds::kReturned;
       [[fallthrough]];
     case Finds::kNothing:
       return {.kind = VerdictKind::kResult, .error = ENOENT};
@@ -139,6 +152,7 @@ ReplayVerdict ReplayRules::judge_named(ReplayName& name, bool& has_asked, const 
       return {.kind = VerdictKind::kEntry, .inode = name.inode};
     case Finds::kTruth:
     case Finds::kNothingIfAside:
+    case Finds::kReturned:
       break;
   }
   return {};

@@ -28,7 +28,8 @@ struct ReplayName {
     kGhostDirectory,
     kInode,
     kNothingIfAside,  // the live directory `outdated` must first move aside (ReplayCall::aside). Then kNothingOnce
-    kNothingOnce,     // then kTruth, so that the directory returns
+    kNothingOnce,     // then kReturned
+    kReturned,        // like kTruth, so that the directory returns. No call is accepted after such a lookup
   };
 
   InodeId directory;
@@ -78,6 +79,9 @@ class ReplayRules {
     kPinned,     // the kernel has found both names of a move, and refuses it: one may be a mountpoint
     kFailed,
   };
+  // Call it just before the answer that moves a directory aside. False: a program has looked the directory up since
+  // that lookup was judged, so it must stay.
+  bool confirm_aside();
   // The accepted call was refused after all.
   void withdraw();
   Outcome finish();
@@ -98,6 +102,8 @@ class ReplayRules {
     ReplayStep step;
     bool has_asked_at = false, has_asked_to = false;
     Outcome outcome = Outcome::kFailed;
+
+    ReplayName& new_name() { return step.kind == ReplayCall::Kind::kMove ? step.to : step.at; }
   };
   struct OwnChange {
     uint64_t number = 0;

@@ -48,6 +48,7 @@ struct ReplayCall {
   // time, with its mounts and without an event. The first lookup is that of a mkdir, whose lock on the parent waits
   // until the kernel has applied all earlier answers there.
   std::string aside;
+  InodeId opens;  // kCloseWrite opens no other inode, because only this one is known not to be executed
 
   const Path& new_name() const { return kind == Kind::kMove ? to : at; }
 };
@@ -58,7 +59,7 @@ class Replayer {
 
   // One at a time. Fails only if the replayer cannot work: the mount sees itself what has become of the call.
   virtual Task<Result<void>> call(ReplayCall call) = 0;
-  // The inodes that programs watch, once per watcher. One at a time.
+  // The inodes that programs watch. A 0 separates one watcher's from the next one's. One at a time.
   virtual Task<Result<std::vector<InodeId>>> find_watched() = 0;
   // Makes both fail, also if they are under way.
   virtual void stop() = 0;

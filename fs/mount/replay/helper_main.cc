@@ -17,7 +17,7 @@
 namespace cairn {
 namespace {
 
-constexpr size_t kCallFields = 9;
+constexpr size_t kCallFields = 10;
 
 void send_to_mount(char letter, std::string_view rest) {
   const std::string message = letter + std::string(rest);
@@ -48,8 +48,11 @@ Result<void> carry_out(std::string_view order, ReplayedCalls& calls) {
   const ReplayedCalls::Mount mount{
       .ticket = fields[0], .path = fields[1], .minor = leading_number<uint32_t>(fields[2])};
   const auto kind = static_cast<ReplayCall::Kind>(leading_number<uint8_t>(fields[3]));
-  return calls.make(mount,
-                    {.kind = kind, .at = {fields[4], fields[5]}, .to = {fields[6], fields[7]}, .aside = fields[8]});
+  return calls.make(mount, {.kind = kind,
+                            .at = {fields[4], fields[5]},
+                            .to = {fields[6], fields[7]},
+                            .aside = fields[8],
+                            .opens = InodeId(leading_number<uint64_t>(fields[9]))});
 }
 
 }  // namespace

@@ -65,7 +65,8 @@ void change_name_aside(const ReplayedCalls::Mount& mount, const OwnedFile& root,
   (void)open_within(parent, path.name, O_PATH | O_NOFOLLOW);
 }
 
-// To open a device or a FIFO would have effects that the mount does not see, so the type is checked first.
+// To open a device or a FIFO would have effects that the mount does not see, so the type is checked first. So is
+// the number: the kernel blocks execve() before it asks the mount, which therefore cannot protect another file.
 void touch_inode(const OwnedFile& directory, const ReplayCall& call) {
   const OwnedFile file = open_within(directory, call.at.name.empty() ? "." : call.at.name, O_PATH | O_NOFOLLOW);
   if (!file) return;
@@ -75,8 +76,8 @@ void touch_inode(const OwnedFile& directory, const ReplayCall& call) {
     (void)::setxattr(path_of_descriptor(file).c_str(), "system.cairn.replayed", "", 0, 0);
   } else if (call.kind == ReplayCall::Kind::kModify) {
     (void)::utimensat(file.fd(), "", only_mtime.data(), AT_EMPTY_PATH);
-  } else if (::statx(file.fd(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE, &found) == 0 &&
-             S_ISREG(found.stx_mode)) {
+  } else if (::statx(file.fd(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO, &found) == 0 &&
+             S_ISREG(found.stx_mode) && found.stx_ino == call.opens.value) {
     const OwnedFile opened(::open(path_of_descriptor(file).c_str(), O_WRONLY | O_NONBLOCK));
   }
 }

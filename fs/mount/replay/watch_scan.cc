@@ -89,6 +89,7 @@ Result<WatchScan> scan_watches(uint32_t device_minor) {
       std::string fdinfo;
       std::getline(file, fdinfo, '\0');
       add_watches(fdinfo, device_minor, found.inodes);
+      if (!found.inodes.empty() && found.inodes.back() != 0) found.inodes.push_back(0);
     };
     check(each_entry(process / "fd", scan_descriptor), process);
   };
@@ -111,7 +112,8 @@ bool is_directory_in_use(const std::string& mountpoint, uint32_t device_minor, c
   };
   const int error = each_process([&](const std::filesystem::path& process) {
     if (is_used) return;
-    look_at(process / "cwd");
+    for (const char* link : {"cwd", "root", "exe"})
+      look_at(process / link);
     if (is_shortage(each_entry(process / "fd", look_at))) is_used = true;
   });
   return is_used || error != 0;

@@ -12,7 +12,7 @@
 namespace cairn {
 
 struct WatchScan {
-  std::vector<uint64_t> inodes;  // once per watcher
+  std::vector<uint64_t> inodes;  // each watcher's, followed by a 0
   uint32_t refused_process = 0;  // one of those that this process may not inspect; 0: none
 };
 
@@ -21,8 +21,8 @@ Result<WatchScan> scan_watches(uint32_t device_minor);
 // Parses a file in /proc/PID/fdinfo. Pure.
 void add_watches(std::string_view fdinfo, uint32_t device_minor, std::vector<uint64_t>& inodes);
 
-// Whether the working directory or a descriptor of any process lies in this directory, whose path begins at the
-// mountpoint. Blocking like scan_watches(), and blind to the same processes. In doubt, it is true.
+// Whether any process has its working directory, its root, its program or a descriptor in this directory, whose path
+// begins at the mountpoint. Blocking like scan_watches(), and blind to the same processes. In doubt, it is true.
 bool is_directory_in_use(const std::string& mountpoint, uint32_t device_minor, const std::string& directory);
 
 }  // namespace cairn

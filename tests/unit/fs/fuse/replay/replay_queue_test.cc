@@ -87,9 +87,51 @@ TEST_F(ReplayQueueTest, OnlyManyWatchedNamesAreABurst) {
   EXPECT_EQ(queue.burst_end(), TimePoint() + BurstMeter::kWindow);
 }
 
+TEST_F(ReplayQueueTest, WatchersAreToldApart) {
+  queue.scanned(0, {kInbox, InodeId(), kStaging});
+  EXPECT_TRUE(queue.has_watcher_without(kInbox, kStaging));
+  queue.scanned(0, {kInbox, kStaging, InodeId(), kStaging});
+  EXPECT_FALSE(queue.has_watcher_without(kInbox, kStaging));
+  EXPECT_TRUE(queue.has_watcher_without(kInbox, InodeId()));
+}
+
+TEST_F(ReplayQueueTest, APostponedChangeKeepsThePositionAndWaitsForAScan) {
+  queue.scanned(0, {kInbox});
+  add(kInbox, "d");
+  add(kInbox, "f");
+  ForeignChange change = *queue.begin_next();
+  change.due = TimePoint() + std::chrono::seconds(1);
+  queue.postpone(change);
+  queue.done();
+  EXPECT_FALSE(queue.resume(TimePoint()));
+  EXPECT_EQ(replayed(), "f");
+  EXPECT_EQ(queue.oldest_serial(), change.serial);
+  EXPECT_TRUE(queue.resume(change.due));
+  EXPECT_EQ(replayed(), "");
+  EXPECT_EQ(queue.oldest_serial(), change.serial);
+  queue.scanned(queue.decidable_end(), {kInbox});
+  EXPECT_EQ(replayed(), "d");
+  EXPECT_EQ(queue.oldest_serial(), queue.next_serial());
+}
+
+TEST_F(ReplayQueueTest, SearchesTakeATenthOfTheTimeAndPostponedOnesGoFirst) {
+  constexpr Duration kSearch = std::chrono::milliseconds(10);
+  const ForeignChange postponed{.postponed = 1};
+  int searches = 0;
+  TimePoint now;
+  for (; now < TimePoint() + 10'000 * kSearch; now += kSearch) {
+    if (!queue.may_search(postponed, now)) continue;
+    queue.searched(now, now + kSearch);
+    ++searches;
+  }
+  EXPECT_NEAR(searches, 1000, 25);
+  EXPECT_FALSE(queue.may_search({}, now + 50 * kSearch));
+  EXPECT_TRUE(queue.may_search(postponed, now + 50 * kSearch));
+}
+
 TEST_F(ReplayQueueTest, AGapReachesEachWatchAndMemoryIsBounded) {
   queue.add_gap();
-  queue.scanned(0, {kInbox});
+  queue.scanned(0, {kInbox, InodeId()});
   for (int i = 0; i < 3; ++i) {
     add(kInbox, "w", ChangeKind::kWritten);
     add(kInbox, "w", ChangeKind::kClosed);

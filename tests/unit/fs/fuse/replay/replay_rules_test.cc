@@ -99,6 +99,7 @@ TEST_F(ReplayRulesTest, ALiveDirectoryIsHiddenOnlyWhileItIsAside) {
   };
   const auto move_aside = [&] {
     EXPECT_EQ(ask(FUSE_LOOKUP, aside.c_str()).inode, kFile);
+    EXPECT_TRUE(rules.confirm_aside());
     inodes.looked_up(*inodes.find(kFile), FileType::kDirectory);
   };
   tell(kFile, FileType::kDirectory);
@@ -108,6 +109,12 @@ TEST_F(ReplayRulesTest, ALiveDirectoryIsHiddenOnlyWhileItIsAside) {
   announce();
   tell(kFile, FileType::kDirectory);  // a program may have entered it
   EXPECT_EQ(ask(FUSE_LOOKUP, aside.c_str()).error, ENOMEM);
+
+  announce();
+  EXPECT_EQ(ask(FUSE_LOOKUP, aside.c_str()).inode, kFile);
+  tell(kFile, FileType::kDirectory);  // while the answer waits for the masters
+  EXPECT_FALSE(rules.confirm_aside());
+  EXPECT_EQ(ask(FUSE_LOOKUP).inode, kFile);
 
   announce();
   move_aside();
@@ -121,6 +128,23 @@ TEST_F(ReplayRulesTest, ALiveDirectoryIsHiddenOnlyWhileItIsAside) {
   EXPECT_TRUE(is_ghost(ask(FUSE_MKDIR).inode));
   EXPECT_EQ(ask(FUSE_LOOKUP).inode, kFile);
   EXPECT_EQ(rules.finish(), Outcome::kRaised);
+}
+
+TEST_F(ReplayRulesTest, NoMoveReplacesADirectoryThatHasReturned) {
+  tell(kFile, FileType::kDirectory);
+  ReplayName live = named(Finds::kNothingIfAside);
+  live.outdated = kFile;
+  live.outdated_lookups = 1;
+  rules.announce({.kind = Kind::kMove, .at = named(Finds::kGhostDirectory, "g"), .to = live});
+  ASSERT_TRUE(rules.confirm_aside());
+  inodes.looked_up(*inodes.find(kFile), FileType::kDirectory);
+  ask(FUSE_LOOKUP, "g");
+  EXPECT_EQ(ask(FUSE_LOOKUP).error, ENOENT);
+  ask(FUSE_LOOKUP, "g");
+  EXPECT_EQ(ask(FUSE_LOOKUP).inode, kFile);
+  const ReplayRequest rename{
+      .opcode = FUSE_RENAME, .inode = kRootInode, .name = "g", .new_directory = kRootInode, .new_name = "f"};
+  EXPECT_EQ(rules.judge(rename, {}), kRefused);
 }
 
 TEST_F(ReplayRulesTest, ALaterChangeOnThisMountHasTheLastEvent) {
