@@ -79,6 +79,24 @@ TEST_F(Kernels, ReservingSpaceKeepsStores) {
   EXPECT_EQ("stored", read(1, theirs, kStoreAt, 6));
 }
 
+// A consumer marks a record while the producer still waits for the master.
+TEST_F(Kernels, ASynchronousAppendKeepsStoresIntoItsRecord) {
+  start(settings());
+  const SimKernel::FilePtr log = open(0, "/x", O_WRONLY | O_CREAT | O_APPEND | O_SYNC), mapped = open(0, "/x", O_RDWR);
+  write(0, log, 0, std::string(kSimPageBytes, 'a'));
+  cluster_->master().pause();
+  const auto appended = begin(0, kernel(0).write(log, 0, "todo"));
+  cluster_->simulator().run_for(100ms);
+  const auto stored = begin(0, kernel(0).store(mapped, kSimPageBytes, "done"));
+  cluster_->simulator().run_for(100ms);
+  ASSERT_EQ(0, stored->value_or(-1));
+  ASSERT_FALSE(appended->has_value());
+  cluster_->master().resume();
+  ASSERT_TRUE(cluster_->simulator().run_until([&] { return appended->has_value(); }, 5s));
+  ASSERT_EQ(0, run(0, kernel(0).fsync(mapped)));
+  EXPECT_EQ("done", read(1, open(1, "/x"), kSimPageBytes));
+}
+
 TEST_F(Kernels, ASyncOfTheMountReportsStoresThatWereLostWithTheSession) {
   start(settings());
   const SimKernel::FilePtr file = open(0, "/file");

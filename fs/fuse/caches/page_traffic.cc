@@ -35,8 +35,9 @@ PageTraffic::Read::~Read() {
   if (traffic_.pass_) traffic_.add(traffic_.answered_, range_);
   if (answering_) return;
   for (Write& write : traffic_.writes_) {
+    if (write.has_effect_) continue;
     // Not merged into one range: the WRITE may hold a page between them.
-    if (traffic_.kernel_.whole_pages(write.range_).overlaps(range_)) traffic_.add(write.read_, range_, SIZE_MAX);
+    if (traffic_.kernel_.whole_pages(write.changed_).overlaps(range_)) traffic_.add(write.read_, range_, SIZE_MAX);
   }
 }
 
@@ -52,13 +53,23 @@ bool PageTraffic::Read::may_answer_later() {
 // ---------------------------------------------------------------- WRITEs
 
 PageTraffic::Write::Write(PageTraffic& traffic, ByteRange range, TimePoint now, WriteWay way)
-    : traffic_(&traffic), range_(range), began_(now), way_(way) {
+    : traffic_(&traffic), range_(range), changed_(range), began_(now), way_(way) {
   traffic.writes_.push_back(*this);
   // Other WRITEs come from the kernel's pages, so the answer has arrived there before them.
   if (way != WriteWay::kDirect) return;
   for (const Read& read : traffic.reads_) {
     if (read.answering_ && traffic.kernel_.whole_pages(range).overlaps(read.range_))
       traffic.add(read_, read.range_, SIZE_MAX);
+  }
+}
+
+void PageTraffic::Write::took_effect(ByteRange changed) {
+  changed_ = changed;
+  has_effect_ = true;
+  const ByteRange pages = traffic_->kernel_.whole_pages(changed);
+  std::erase_if(read_, [pages](const ByteRange& read) { return !read.overlaps(pages); });
+  for (Read& read : traffic_->reads_) {
+    if (read.range_.overlaps(pages)) read.old_ = true;
   }
 }
 
@@ -81,7 +92,8 @@ std::vector<ByteRange> PageTraffic::read_too_early(ByteRange range) const {
   std::vector<ByteRange> parts;
   for (const Write& write : writes_) {
     if (write.way_ == WriteWay::kMapped) continue;
-    ByteRange written{std::max(write.range_.begin, range.begin), std::min(write.range_.end, range.end)};
+    if (write.changed_.end == kFileEnd) continue;  // an append will land past all pages that the kernel has now
+    ByteRange written{std::max(write.changed_.begin, range.begin), std::min(write.changed_.end, range.end)};
     for (const std::vector<ByteRange>* read : {&write.read_, &write.told_}) {
       for (const ByteRange& pages : *read) {
         if (pages.overlaps(written))

@@ -31,8 +31,8 @@ class PageTraffic {
     Read(const Read&) = delete;
     Read& operator=(const Read&) = delete;
     ~Read();
-    // A WRITE of the same pages was answered since the READ began. The data may be older than that WRITE, and must not
-    // become the kernel's page: read it again. Returns true once for each such case.
+    // A WRITE of the same pages has taken effect since the READ began. The data may be older than that WRITE, and must
+    // not become the kernel's page: read it again. Returns true once for each such case.
     bool is_old();
     // Whether the answer may be sent from another thread: no WRITE is under way. If so, direct WRITEs that begin from
     // now on count these pages as read meanwhile, because is_old() comes too late for them.
@@ -58,6 +58,10 @@ class PageTraffic {
     Write(const Write&) = delete;
     Write& operator=(const Write&) = delete;
     ~Write() { answered(); }
+    // The data goes to the end of the file, which may be past the kernel's size. Call it before anything waits.
+    void appends() { changed_.end = kFileEnd; }
+    // Reads return the new content of these bytes from now on.
+    void took_effect(ByteRange changed);
     bool was_read() const { return !read_.empty(); }
     // Pages of the WRITE that were read meanwhile and may be outdated. Drop them, and repeat until there are none. Then
     // answer the WRITE.
@@ -69,14 +73,16 @@ class PageTraffic {
     friend class PageTraffic;
     PageTraffic* traffic_;  // null once it is answered
     const ByteRange range_;
+    ByteRange changed_;  // it ends at kFileEnd while the place of an append is unknown
     const TimePoint began_;
     const WriteWay way_;
-    std::vector<ByteRange> read_;  // meanwhile, and not yet returned
+    bool has_effect_ = false;
+    std::vector<ByteRange> read_;  // before it took effect, and not yet returned
     std::vector<ByteRange> told_;
   };
 
-  // Parts of `range` that an unanswered WRITE changes, in pages that were read during that WRITE. These parts may be
-  // outdated. If a program stores in such a page through a mapping, its write-back must leave them out.
+  // Parts of `range` that an unanswered WRITE changes, in pages that were read before it took effect. These parts may
+  // be outdated. If a program stores in such a page through a mapping, its write-back must leave them out.
   std::vector<ByteRange> read_too_early(ByteRange range) const;
   // Pages that an unanswered WRITE fills in part, if the WRITE began by `begun_by` and the kernel may hold a part of
   // `range` for it.

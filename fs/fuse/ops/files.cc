@@ -348,6 +348,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   if (mapped && size % inode->traffic().kernel().page_bytes != 0) inode->tail_cleared(kFileEnd);
   const TimePoint began = mount.clock.now();
   PageTraffic::Write write(inode->traffic(), {offset, offset + size}, began, how.way);
+  if (how.append) write.appends();
   if (how.o_direct) reply.before_giving_up([&] { inode->o_direct_write_ended(began, true); });
   if (mount.throttle.is_on()) {
     if (how.way == WriteWay::kMapped) {
@@ -380,6 +381,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   } else {
     written = co_await mount.file_system.write(handle, offset, std::move(data), wanted, reply.number());
   }
+  if (written) write.took_effect({at, at + size});
   if (written && how.sync != 0) written = co_await mount.file_system.fsync(handle, how.sync != O_SYNC, reply.number());
   inode->attributes_change();
   // Kernels before 6.6 keep their pages as they were.
@@ -427,6 +429,7 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
   std::optional<PageTraffic::Write> write;
   if (zero) write.emplace(inode->traffic(), ByteRange{offset, offset + length}, mount.clock.now(), WriteWay::kDirect);
   Result<void> done = co_await mount.file_system.change_range(handle, change, offset, length, keep_size, wanted);
+  if (done && write) write->took_effect({offset, offset + length});
   inode->attributes_change();
   if (done && !keep_size) co_await prepare_extension(mount, inode, offset + length);
   if (write && write->was_read()) co_await drop_pages_behind(mount, inode, &*write);
@@ -458,6 +461,7 @@ Task<void> copy_range(Mount& mount, Reply reply, Copy copy, Caller caller) {
       copy.from_handle, copy.from_offset, copy.to_handle, copy.range.begin, copy.range.end - copy.range.begin, wanted);
   inode->set_copy_was_shared(copied && copy.range.begin % kChunkSizeBytes == 0);
   if (copied) {
+    write.took_effect({copy.range.begin, copy.range.begin + *copied});
     inode->attributes_change();
     co_await prepare_extension(mount, inode, copy.range.begin);
     if (write.was_read()) co_await drop_pages_behind(mount, inode, &write);

@@ -133,6 +133,29 @@ TEST(PageTraffic, WhatAWriteChangesIsNotToComeBackWithAPageFromBefore) {
   EXPECT_EQ(Ranges{}, traffic.read_too_early(page));
 }
 
+TEST(PageTraffic, StoresCountInPagesThatAreReadAfterAWriteHasTakenEffect) {
+  PageTraffic traffic;
+  Write write(traffic, {0, 8192}, kStart, Way::kDirect);
+  read(traffic, {0, 4096});
+  {
+    Read under_way(traffic, {4096, 8192});
+    write.took_effect({0, 8192});
+    EXPECT_TRUE(under_way.is_old());
+  }
+  EXPECT_EQ((Ranges{{0, 4096}}), traffic.read_too_early(kAll));
+}
+
+TEST(PageTraffic, AnAppendChangesOnlyTheBytesWhereItLands) {
+  PageTraffic traffic;
+  Write write(traffic, {100, 200}, kStart, Way::kDirect);
+  write.appends();
+  read(traffic, {0, 4096});
+  read(traffic, {8192, 12'288});
+  EXPECT_EQ(Ranges{}, traffic.read_too_early(kAll));
+  write.took_effect({9000, 9100});
+  EXPECT_EQ((Ranges{{9000, 9100}}), traffic.read_too_early(kAll));
+}
+
 TEST(PageTraffic, AWriteDropsThePagesOfAnAnswerThatAThreadStillSends) {
   PageTraffic traffic;
   PageTraffic::Read first(traffic, {0, 8192});
