@@ -167,6 +167,19 @@ TEST_F(LateAnswers, NoAnswerExtendsAnOpenFile) {
   EXPECT_EQ(8U, ours->inode->size);
 }
 
+TEST_F(LateAnswers, AMappingHasTheSizeThatFstatHasReturnedDuringALocalWrite) {
+  start_with_late_answers(3);
+  const SimKernel::FilePtr log = open(0, "/x"), mapped = open(0, "/x", O_RDONLY);
+  for (uint64_t size = 0; size < 60 * kSimPageBytes; size += kSimPageBytes) {
+    const auto written = begin(0, kernel(0).write(log, size, std::string(kSimPageBytes, 'a')));
+    cluster_->simulator().run_for(5ms);
+    const uint64_t seen = run(0, kernel(0).fstat(mapped)).value.size;
+    EXPECT_LE(seen, mapped->inode->size);
+    ASSERT_TRUE(has_returned(written));
+    write(0, log, 0, "a");  // makes the kernel ask again
+  }
+}
+
 TEST_F(LateAnswers, RepeatedChmodsAndAppendsDelayAStatOnlyBriefly) {
   start({settings(), settings()});
   const SimKernel::FilePtr theirs = open(1, "/x");

@@ -5,16 +5,16 @@
 
 namespace cairn {
 
-bool Answers::needs_size_notice(const KernelInode& inode, const Attributes& attributes) const {
-  return attributes.type == FileType::kRegular && inode.may_end_before(attributes.size) &&
-         inode.has_permissions_of(attributes) && file_system_.is_open(inode.id());
+bool Answers::grows_by_notices(const KernelInode& inode, const Attributes& attributes) const {
+  return attributes.type == FileType::kRegular && inode.has_permissions_of(attributes) &&
+         file_system_.is_open(inode.id());
 }
 
 Answers::Told Answers::to_tell(const KernelInode& directory, const KernelInode& inode, const Attributes& attributes,
                                EntryTimes allowed) {
   Told told{.attributes = attributes, .times = {.attributes = inode.attribute_time(allowed.attributes)}};
   if (inode.setattr_before(attributes.size) || inode.link_before(attributes.size) ||
-      needs_size_notice(inode, attributes))
+      (inode.may_end_before(attributes.size) && grows_by_notices(inode, attributes)))
     told.times.attributes = Duration::zero();
   // The names of a file with many links are not all stored, so a recall must wait for their timeouts.
   const bool has_many = attributes.type != FileType::kDirectory && attributes.nlink > KernelInode::kEarlierNamesMax + 1;

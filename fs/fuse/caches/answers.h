@@ -35,11 +35,11 @@ class Answers {
                const fuse_file_info& file);
   bool attributes(Reply& reply, const AttributesView& view);
 
-  // Whether the kernel must get this size from SizeNotices, because the file is open and has grown. The kernel may
-  // ignore the size in an answer, although fstat(2) returns it. Or it applies that size late, and clears what a READ
-  // has brought meanwhile. But a notice makes the kernel ignore the answer, so the answer must not have a new owner or
+  // Whether a larger size must reach the kernel through SizeNotices. For an open file, an answer is not enough: the
+  // kernel may ignore its size, although fstat(2) returns it. Or the kernel applies that size late, and clears what a
+  // READ has brought meanwhile. But a notice makes the kernel ignore the answer, so that must not have a new owner or
   // mode.
-  bool needs_size_notice(const KernelInode& inode, const Attributes& attributes) const;
+  bool grows_by_notices(const KernelInode& inode, const Attributes& attributes) const;
 
   // For an answer with several entries: to_tell() returns what to send about an inode, with at most the `allowed`
   // timeouts. Call tells() if the entry fits into the answer, and told_all() after the last one.

@@ -24,6 +24,7 @@ void KernelInode::forgotten() {
   attributes_until_ = {};
   size_.reset();
   size_min_ = UINT64_MAX;
+  extender_.reset();
   read_end_ = cleared_end_ = 0;
   owners_ = {};
   pages_ = 0;
@@ -109,14 +110,21 @@ void KernelInode::size_told(uint64_t size) {
   const bool clears_tail = size == 0 || size < size_min_;
   if (clears_tail) read_end_ = std::min(read_end_, size);
   size_ = size_min_ = size;
+  extender_.reset();
   size_max_ = std::max(size_max_, size);
   keep();
 }
 
-void KernelInode::size_written(uint64_t end) {
+void KernelInode::size_written(uint64_t end, int thread) {
+  const bool extends = end > size_min_;
   size_min_ = std::max(size_min_, end);
   size_max_ = std::max(size_max_, end);
   if (size_ && end > *size_) size_told(end);
+  if (extends) extender_ = thread;
+}
+
+bool KernelInode::is_being_written_to(uint64_t size, int thread) const {
+  return extender_ && size == size_min_ && (thread == 0 || thread != *extender_);
 }
 
 void KernelInode::read_ended(uint64_t end) {

@@ -84,7 +84,10 @@ class KernelInode {
   std::optional<uint64_t> size() const { return size_; }
   // The kernel gets this size in a way that it never ignores.
   void size_told(uint64_t size);
-  void size_written(uint64_t end);
+  // A call of `thread` has written up to `end`. The kernel takes that size only when the whole call ends.
+  void size_written(uint64_t end, int thread);
+  // Whether the call that has extended the file to `size` may not have ended yet, as `thread` sees it.
+  bool is_being_written_to(uint64_t size, int thread) const;
   // A READ has returned less than requested, up to `end`.
   void read_ended(uint64_t end);
   // Whether the kernel's size may be smaller, because it may have ignored answers.
@@ -326,6 +329,7 @@ class KernelInode {
   bool copy_was_shared_ = false;
   bool has_o_direct_ = false;
   uint32_t drops_ = 0;
+  std::optional<int> extender_;  // the thread whose write has raised `size_min_`; 0: one that /proc does not show
   Owners owners_;
   TimePoint old_owner_until_{};  // answers with an old owner may be applied until then
   TimePoint attributes_until_{};

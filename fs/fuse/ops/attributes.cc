@@ -65,7 +65,8 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
       view->valid_for = {};
     }
     const uint64_t size = view->attributes.size;
-    const bool needs_notice = end > 0 && mount.answers.needs_size_notice(*known, view->attributes);
+    const bool may_lack_size = known->may_end_before(size) || known->is_being_written_to(size, reply.caller());
+    const bool needs_notice = end > 0 && may_lack_size && mount.answers.grows_by_notices(*known, view->attributes);
     end = std::min(end, size);
     if (known->cleared_end() != 0) {
       co_await drop_cleared_page(mount, known);  // a larger size would reveal its zeros
@@ -78,7 +79,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
     } else if (needs_notice || (needs_end && end > 0 && known->may_end_before(end))) {
       const bool extended = co_await mount.notifier.sizes().extend(known, size);
       if (extended && needs_notice && !known->may_end_before(size)) {
-        // The kernel only passes this answer to its caller, which must not see a larger size than the kernel has.
+        // The caller must not see a larger size than the kernel has. Without a timeout, the kernel learns nothing new.
         reply.attributes({.attributes = view->attributes});
         co_return;
       }

@@ -388,7 +388,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   if (direct && inode->may_have_pages()) co_await mount.notifier.drop_range(inode, {at, at + size});
   if (!mapped && inode->cleared_end() != 0) co_await drop_cleared_page(mount, inode);
   if (write.was_read()) co_await drop_pages_behind(mount, inode, &write);
-  if (written) inode->size_written(offset + size);
+  if (written) inode->size_written(offset + size, reply.caller());
   if (written && how.way != WriteWay::kMapped)
     mount.file_system.write_may_continue(handle,
                                          may_be_split_after({offset, offset + size}, inode->traffic().kernel()));
@@ -433,7 +433,7 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
   inode->attributes_change();
   if (done && !keep_size) co_await prepare_extension(mount, inode, offset + length);
   if (write && write->was_read()) co_await drop_pages_behind(mount, inode, &*write);
-  if (done && !keep_size) inode->size_written(offset + length);
+  if (done && !keep_size) inode->size_written(offset + length, reply.caller());
   std::optional<KernelInode::Dropping> dropping;
   if (!done) dropping.emplace(*inode);
   bool known = reply.result(done);
@@ -465,7 +465,7 @@ Task<void> copy_range(Mount& mount, Reply reply, Copy copy, Caller caller) {
     inode->attributes_change();
     co_await prepare_extension(mount, inode, copy.range.begin);
     if (write.was_read()) co_await drop_pages_behind(mount, inode, &write);
-    inode->size_written(copy.range.begin + *copied);
+    inode->size_written(copy.range.begin + *copied, reply.caller());
     if (mount.throttle.is_on()) {
       const uint64_t to_border = (kChunkSizeBytes - copy.range.begin % kChunkSizeBytes) % kChunkSizeBytes;
       mount.throttle.charge_bytes(copy.to, std::min(*copied, to_border));  // the rest is shared

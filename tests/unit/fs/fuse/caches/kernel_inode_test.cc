@@ -131,7 +131,7 @@ TEST_F(KernelInodeTest, AShortReadLeavesTheSizeKnownOnlyIfItCannotChangeIt) {
   EXPECT_EQ(inode->size(), 100U);
   inode->read_ended(50);
   EXPECT_FALSE(inode->size());
-  inode->size_written(8192);
+  inode->size_written(8192, 1);
   inode->told(attributes, {});  // the kernel may ignore this smaller size
   inode->read_ended(200);
   EXPECT_FALSE(inode->size());
@@ -175,6 +175,16 @@ TEST_F(KernelInodeTest, KnowsWhichOwnerTheKernelHas) {
   EXPECT_TRUE(inode->owners().known());
   inodes_.forget(kD, 1);
   EXPECT_FALSE(inode->owners().known());
+}
+
+TEST_F(KernelInodeTest, OnlyTheWritingThreadKnowsThatItsCallHasEnded) {
+  const InodeRef inode = tell(file(kD));
+  inode->size_written(100, 7);
+  EXPECT_FALSE(inode->is_being_written_to(100, 7));
+  EXPECT_TRUE(inode->is_being_written_to(100, 8));
+  inode->size_told(100);
+  inode->size_written(50, 7);
+  EXPECT_FALSE(inode->is_being_written_to(100, 8));
 }
 
 TEST_F(KernelInodeTest, ANewModeIsInDoubtUntilAnAnswerThatTheKernelCannotIgnore) {
