@@ -84,8 +84,8 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kLockingWeakened, "locking_weakened", kAttention,
      "'cairn events' names the certificate that has changed it; if that was an intruder, see locked-snapshots.md"},
     {WarningCode::kLocksKeepSpace, "locks_keep_space", kAttention,
-     "add chunkservers or disks, or free the space of the trash and of unlocked snapshots. Only then end locks, with "
-     "'cairn snapshot unlock' as root on a master's machine"},
+     "add chunkservers or disks, or empty the trash. Deleting newer snapshots frees only data that the locked ones "
+     "lack, which may be none. Last, end locks with 'cairn snapshot unlock' as root on a master's machine"},
     {WarningCode::kQuotaSoftLimit, "quota_soft_limit", kAttention, "see 'cairn quota list'"},
     {WarningCode::kMirrorTrouble, "mirror_trouble", kAttention, "see 'cairn mirror status'"},
     {WarningCode::kMirrorsUnknown, "mirrors_unknown", kAttention, "check the leader's disk and log"},

@@ -16,6 +16,7 @@
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/trees/tree_settings.h"
 #include "master/trees/locks/lock_warnings.h"
+#include "master/trees/locks/oldest_locks.h"
 #include "master/trees/retention.h"
 
 namespace cairn {
@@ -68,7 +69,7 @@ void warn_of_trash(const TreeSituation& situation, std::vector<Warning>& warning
                                               human_bytes(situation.trash_bytes))));
 }
 
-// The unlocked snapshots of a directory. Locked ones are left to lock_warnings().
+// The snapshots of a directory that are older than all locks on its data. The others are left to lock_warnings().
 struct DeletableSnapshots {
   InodeId directory;
   const SnapshotRecord* oldest = nullptr;
@@ -79,12 +80,13 @@ struct DeletableSnapshots {
 void warn_of_snapshots(const RecordReader& records, const TreeSituation& situation, std::vector<Warning>& warnings) {
   std::vector<DeletableSnapshots> all;
   uint64_t total_bytes = 0;
+  const OldestLocks oldest_locks(records, situation.log_time_ms);
   records.trees.each([&](InodeId directory, const TreeRecord& tree) {
     DeletableSnapshots found{.directory = directory};
+    const uint64_t oldest_lock = oldest_locks.overlapping(directory);
     for (uint64_t epoch : tree.epochs) {
       const SnapshotRecord* snapshot = records.snapshots.find(epoch % kSnapshotSlots);
-      if (!snapshot || snapshot->name.empty()) continue;
-      if (snapshot->lock.left_ms(situation.log_time_ms) > 0) continue;
+      if (!snapshot || snapshot->name.empty() || epoch >= oldest_lock) continue;
       if (!found.oldest) found.oldest = snapshot;
       found.bytes += snapshot->kept_bytes;
     }

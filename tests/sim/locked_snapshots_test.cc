@@ -6,6 +6,7 @@
 #include "common/base/crc32c.h"
 #include "common/proto/warnings.h"
 #include "master/service/raft_peers.h"
+#include "master/trees/tree_warnings.h"
 #include "tests/sim/end_to_end.h"
 #include "tests/sim/repair_fixture.h"
 #include "tests/sim/tree_model.h"
@@ -354,6 +355,21 @@ TEST_F(LockedSnapshots, ARefusedGoalSaysWhetherWaitingHelps) {
   ASSERT_TRUE(change(SetTreeOp{.schedule = Schedule{.every_ms = kLockHourMs, .lock_ms = kLockHourMs}}));
   refusal = intruder_.mutate(lower).error().context;
   EXPECT_TRUE(refusal.contains("Waiting does not help") && refusal.contains("--lock 0")) << refusal;
+}
+
+// The newer snapshot lists the old data, but the locked one shows that data, too.
+TEST_F(LockedSnapshots, AFullClusterDoesNotAdviseDeletingWhatALockKeeps) {
+  const InodeId file = write_as_intruder(true).inode;
+  ASSERT_TRUE(change(SnapshotOp{.name = "locked", .lock_ms = kLockHourMs}));
+  ASSERT_TRUE(change(SnapshotOp{.name = "newer"}));
+  ASSERT_TRUE(intruder_.mutate(SetAttributesOp{.inode = file, .size = 0}));
+  intruder_.wait(2s);
+  const auto advise = [](const RecordReader& records) -> Result<std::vector<Warning>> {
+    return tree_warnings(records, {.nearly_full = true});
+  };
+  const std::vector<Warning> advice = cluster_.master_server()->machine().read(ReadMode::kMayBlock, advise).value();
+  ASSERT_EQ(advice.size(), 1U);
+  EXPECT_TRUE(has_code(advice[0], WarningCode::kLocksKeepSpace)) << advice[0].text;
 }
 
 TEST_F(LockedSnapshots, AMoreFrequentScheduleIsNoWarning) {

@@ -15,6 +15,7 @@
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/snapshot_locks/lock_rules.h"
 #include "master/namespace/trees/tree_settings.h"
+#include "master/trees/locks/oldest_locks.h"
 
 namespace cairn {
 namespace {
@@ -137,19 +138,19 @@ std::optional<Warning> weakness_of(const RecordReader& records, InodeId director
 // What newer snapshots list passes to a locked one when they are deleted, if that shows it too.
 void warn_of_locked_space(const RecordReader& records, const TreeSituation& situation, std::vector<Warning>& warnings) {
   uint64_t least_bytes = 0, most_bytes = 0, locks = 0, first_end_ms = UINT64_MAX, last_end_ms = 0;
-  records.trees.each([&](InodeId, const TreeRecord& tree) {
-    bool follows_lock = false;
+  const OldestLocks oldest_locks(records, situation.log_time_ms);
+  records.trees.each([&](InodeId directory, const TreeRecord& tree) {
+    const uint64_t oldest_lock = oldest_locks.overlapping(directory);
     for (const uint64_t epoch : tree.epochs) {
       const SnapshotRecord* snapshot = records.snapshots.find(epoch % kSnapshotSlots);
       if (snapshot == nullptr) continue;
       if (snapshot->lock.left_ms(situation.log_time_ms) > 0) {
-        follows_lock = true;
         ++locks;
         least_bytes += snapshot->kept_bytes;
         first_end_ms = std::min(first_end_ms, snapshot->lock.end_ms());
         last_end_ms = std::max(last_end_ms, snapshot->lock.end_ms());
       }
-      if (follows_lock) most_bytes += snapshot->kept_bytes;
+      if (epoch >= oldest_lock) most_bytes += snapshot->kept_bytes;
     }
   });
   if (!situation.is_worth_freeing(most_bytes)) return;
