@@ -91,7 +91,7 @@ Task<int> change_export(RealWorld& world, std::vector<Address> masters, ExportRu
   Result<SetExportReply> reply = co_await change(world, *cluster, rule);
   if (!reply) co_return complain(what, reply.error());
   print_rules(cluster->id, reply->rules, false);
-  if (reply->sessions > 0) print_line("\n{} mounts have fewer rights now, and keep running", reply->sessions);
+  if (reply->sessions > 0) print_line("\n{} mounts have other rights now, and keep running", reply->sessions);
   if (!removes && rule.squash != ExportRule::Squash::kNobody) {
     print_line(
         "\nClients that get this export have no administrator, in any of their directories: root there cannot set "

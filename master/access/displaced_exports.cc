@@ -74,7 +74,7 @@ Warning warn_of_displaced(const RecordReader& records, const ExportRule& rule, c
   const bool exists = find_directory(records, rule.directory).has_value();
   const std::string path = shell_word(rule.path);
   const std::string accept =
-      exists ? "add the export again at the path that 'cairn export list' shows"
+      exists ? "add the export again, with the same options, at the path that 'cairn export list' shows"
              : fmt::format("run 'cairn export remove {} --client {}'", path, shell_word(rule.client));
   return make_warning(
       WarningCode::kExportDisplaced,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <utility>
 
 #include "common/base/log.h"
@@ -54,7 +55,8 @@ Task<Result<ExportRules>> find_ended_rules(MasterCore& core, ExportRules rules, 
   });
 }
 
-// A rule whose directory was removed keeps its path, and gets the directory 0.
+// A rule whose directory was removed keeps its path, and gets the directory 0. It is left out if that path has a new
+// rule for the same client, because a command to remove it would remove both.
 ExportRules with_present_paths(const RecordReader& records, ExportRules rules) {
   uint64_t budget = kEntriesSearchedMax;
   size_t bytes = 0;
@@ -69,6 +71,12 @@ ExportRules with_present_paths(const RecordReader& records, ExportRules rules) {
       if (bytes <= kExportTextsMax) rule.path = std::move(path);
     }
   }
+  std::set<std::pair<std::string, std::string>> live;
+  for (const ExportRule& rule : rules) {
+    if (rule.directory) live.emplace(rule.path, rule.client);
+  }
+  std::erase_if(rules,
+                [&](const ExportRule& rule) { return !rule.directory && live.contains({rule.path, rule.client}); });
   return rules;
 }
 

@@ -594,6 +594,13 @@ def rights_follow_a_directory_that_moves(cluster):
     assert listed() == [("/old/team", True)]
     exports(cluster, "add", "/old/team", "--client", "guest", "--read-only")
     assert listed() == [("/old/team", False)], "the ended export would return with its directory"
+    os.rename(f"{mnt}/old/team", f"{mnt}/old/before")
+    os.mkdir(f"{mnt}/old/team")
+    run([CAIRN, "sync", mnt])
+    exports(cluster, "add", "/old/team", "--client", "guest", "--read-only")
+    os.rmdir(f"{mnt}/old/before")
+    run([CAIRN, "sync", mnt])
+    assert listed() == [("/old/team", False)], "removing the ended export would also remove the new one"
     os.rmdir(f"{mnt}/old/team")
     exports(cluster, "remove", "/old/team/", "--client", "guest")
 
