@@ -324,6 +324,7 @@ def owners_see_only_their_files(cluster):
         listed = cairn_json("trash", "list", shared, uid=uid)
         assert (listed["all_users"], listed["hidden_files"]) == sight, listed
     assert "noadmin" in cairn("trash", "list", cluster.mount("limited", "noadmin") + "/shared")
+    refused("ermission denied", "trash", "list", make_directory(f"{mount}/private", mode=0o700) + "/below", uid=BOB)
     refused("not restored", "trash", "restore", shared, "--to", make_directory(f"{mount}/closed"), uid=ALICE)
     cairn("trash", "restore", shared, uid=ALICE)
     assert os.listdir(shared) == ["of alice"]

@@ -128,8 +128,10 @@ Result<TrashSelection> select_trash(const TrashFilter& filter, const ShowProgres
       exists ? std::filesystem::canonical(filter.directory, failed) : resolve_parents(filter.directory);
   if (!top.is_absolute()) return Error(ErrorCode::kNotFound, "the working directory was removed: use an absolute path");
   std::filesystem::path base = top;
-  while (base.has_relative_path() && !std::filesystem::is_directory(base, failed))
-    base = base.parent_path();
+  for (; base.has_relative_path() && !std::filesystem::is_directory(base, failed); base = base.parent_path()) {
+    if (failed == std::errc::permission_denied)
+      return Error(ErrorCode::kAccess, base.string() + ": " + failed.message());
+  }
 
   Result<MountedDirectory> directory = MountedDirectory::open(base, progress);
   if (!directory) return directory.error();
