@@ -47,6 +47,8 @@ Result<int> run_prune(const MirrorArguments& arguments) {
              counted(done->deleted, "received state", "received states"), human_bytes(done->kept_bytes));
   if (done->locked > 0)
     print_line("  kept: {} locked; the last lock ends in {}", done->locked, human_duration_ms(done->locked_ms));
+  if (done->deleted + done->locked + done->needed == 0)
+    print_line("  it has looked only at this directory; 'cairn status' lists those that keep states");
   if (done->needed > 0) print_line("  kept: {} that another site or a clone still needs", done->needed);
   return kExitOk;
 }
