@@ -86,7 +86,7 @@ class KernelInode {
   void size_told(uint64_t size);
   // A call of `thread` has written up to `end`. The kernel takes that size only when the whole call ends.
   void size_written(uint64_t end, int thread);
-  // Whether the call that has extended the file to `size` may not have ended yet, as `thread` sees it.
+  // Whether another thread than `thread` has extended the file to `size`, in a call that may still run.
   bool is_being_written_to(uint64_t size, int thread) const;
   // A READ has returned less than requested, up to `end`.
   void read_ended(uint64_t end);

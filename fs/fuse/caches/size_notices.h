@@ -1,4 +1,4 @@
-// SizeNotices gives the kernel the size of a file that another mount has extended.
+// SizeNotices gives the kernel the size of a file that another mount or thread has extended.
 //
 // The kernel ignores the answer to GETATTR if an invalidation, a write or another answer overtakes it. A read then
 // stops at the old end, and a mapping gets SIGBUS there. The kernel never ignores a notice (Notification::Kind::kSize),
