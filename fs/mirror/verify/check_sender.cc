@@ -7,6 +7,7 @@
 #include "common/base/bytes.h"
 #include "common/base/error_words.h"
 #include "common/namespace/mirror_fields.h"
+#include "fs/mirror/file_attributes.h"
 #include "fs/mirror/verify/hashes.h"
 #include "fs/mirror/verify/snapshot_walk.h"
 
