@@ -1,12 +1,13 @@
-// A mount must answer a recall of its dirty mapped pages while one of its own calls waits at the masters. These calls
-// bypass the kernel, which may first write the pages back.
+// A mount must answer a recall of its dirty mapped pages while one of its own calls waits at the masters.
+#include <cerrno>
 #include <fcntl.h>
 #include <functional>
 #include <gtest/gtest.h>
+#include <set>
 #include <string>
 
+#include "tests/sim/sleep_on.h"
 #include "tests/sim/two_kernels.h"
-#include "tests/support/sim_kernel_parts.h"
 
 namespace cairn {
 namespace {
@@ -21,60 +22,61 @@ class RecallOfAMappedPage : public Kernels {
     theirs_ = open(1, path);
     write(1, theirs_, 0, "aaaa");
     ours_ = open(0, path, O_RDWR);
-    inode_ = InodeId(run(0, kernel(0).fstat(ours_)).value.inode);
     ASSERT_EQ(0, run(0, kernel(0).store(ours_, 0, "bb")));
   }
 
   // The call begins at each moment of the recall.
-  template <class T>
-  void expect_no_deadlock(Duration limit, std::function<Task<Result<T>>(FileSystem&)> call) {
+  void expect_no_deadlock(Duration limit, const std::function<Task<int>()>& call) {
     for (int i = 0; i < 40; ++i) {
       store_into_new_file();
       const auto written = begin(1, kernel(1).write(theirs_, 4, "cccc"));
       cluster_->simulator().run_for(i * 200us);
-      const std::optional<Result<T>> done = cluster_->run<Result<T>>(0, call, limit);
-      ASSERT_TRUE(done && *done) << i;
+      const auto done = begin(0, call());
+      ASSERT_TRUE(cluster_->simulator().run_until([&] { return done->has_value(); }, limit)) << i;
+      ASSERT_EQ(0, **done) << i;
       ASSERT_TRUE(cluster_->simulator().run_until([&] { return written->has_value(); }, 2s));
       EXPECT_EQ("bbaacccc", read(1, theirs_)) << i;
     }
   }
 
-  Task<Result<AttributesView>> truncate(FileSystem& fs) {
-    return fs.set_attributes(inode_, {.size = 8, .mtime_now = true});
+  // The kernel writes the target's pages back before a clone. So another thread makes a page dirty again.
+  Task<int> clone_during_stores(SimKernel::FilePtr source) {
+    const auto copied = begin(0, kernel(0).copy(source, ours_, 0, 8));
+    while (!copied->has_value()) {
+      co_await sleep_on(cluster_->kernel_node(0), 200us);
+      const int failed = co_await kernel(0).store(ours_, 0, "bb", false);
+      if (failed != 0) co_return failed;
+    }
+    EXPECT_TRUE((*copied)->value.by_mount);
+    co_return (*copied)->error;
   }
 
   int files_ = 0;
-  InodeId inode_;
   SimKernel::FilePtr ours_, theirs_;
 };
 
 TEST_F(RecallOfAMappedPage, DoesNotWaitForANewTime) {
-  expect_no_deadlock<AttributesView>(400ms,
-                                     [&](FileSystem& fs) { return fs.set_attributes(inode_, {.mtime_now = true}); });
+  expect_no_deadlock(400ms, [&] { return kernel(0).set_mtime(ours_, 1s); });
 }
 
 TEST_F(RecallOfAMappedPage, WaitsOnlyBrieflyForATruncation) {
-  expect_no_deadlock<AttributesView>(2s, [&](FileSystem& fs) { return truncate(fs); });
+  expect_no_deadlock(2s, [&] { return kernel(0).ftruncate(ours_, 8); });
+  EXPECT_GT(kernel(0).held_back(), 0U);
 }
 
 TEST_F(RecallOfAMappedPage, WaitsOnlyBrieflyForAClone) {
   const SimKernel::FilePtr source = open(0, "/source");
   write(0, source, 0, "bbaacccc");
-  expect_no_deadlock<uint64_t>(
-      2s, [&](FileSystem& fs) { return fs.copy_range(source->handle, 0, ours_->handle, 0, 8, {}); });
+  expect_no_deadlock(2s, [&] { return clone_during_stores(source); });
 }
 
 TEST_F(RecallOfAMappedPage, RefusesOneOfTwoTruncationsThatWaitForEachOther) {
   store_into_new_file();
   ASSERT_EQ(0, run(1, kernel(1).store(theirs_, 2, "dd")));
-  using Outcome = std::optional<Result<AttributesView>>;
-  const auto first = std::make_shared<Outcome>();
-  cluster_->mount_node(0).spawn(keep_result(truncate(*cluster_->file_system(0)), first));
-  const Outcome second = cluster_->run<Result<AttributesView>>(1, [&](FileSystem& fs) { return truncate(fs); }, 4s);
-  cluster_->simulator().run_until([&] { return first->has_value(); }, 4s);
-  ASSERT_TRUE(*first && second);
-  EXPECT_NE((*first)->has_value(), second->has_value());
-  EXPECT_TRUE((*first)->failed_with(ErrorCode::kBusy) || second->failed_with(ErrorCode::kBusy));
+  const auto first = begin(0, kernel(0).ftruncate(ours_, 8));
+  const auto second = begin(1, kernel(1).ftruncate(theirs_, 8));
+  ASSERT_TRUE(cluster_->simulator().run_until([&] { return *first && *second; }, 4s));
+  EXPECT_EQ((std::set{0, EBUSY}), (std::set{**first, **second}));
 }
 
 }  // namespace

@@ -27,6 +27,7 @@ cairn_library(sim_kernel
     sim_kernel_names.cc
     sim_kernel_pages.cc
     sim_kernel_replays.cc
+    sim_kernel_sizes.cc
     sim_kernel_submounts.cc
     sim_watchdog.cc
   DEPS cairn::mount cairn::runtime cairn::sim_cluster)

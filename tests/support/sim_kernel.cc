@@ -35,6 +35,8 @@ std::string opcode_name(uint32_t opcode) {
                                                          {FUSE_OPENDIR, "OPENDIR"},
                                                          {FUSE_READDIR, "READDIR"},
                                                          {FUSE_CREATE, "CREATE"},
+                                                         {FUSE_FALLOCATE, "FALLOCATE"},
+                                                         {FUSE_COPY_FILE_RANGE, "COPY_FILE_RANGE"},
                                                          {FUSE_INIT, "INIT"},
                                                          {FUSE_GETLK, "GETLK"},
                                                          {FUSE_SETLK, "SETLK"},
@@ -73,7 +75,11 @@ std::string notification_text(const std::string& message) {
     std::memcpy(&what, body, sizeof what);
     return fmt::format("invalidation of {} {}+{}", what.ino, what.off, what.len);
   }
-  if (head.error == FUSE_NOTIFY_STORE) return "notice of a size";
+  if (head.error == FUSE_NOTIFY_STORE) {
+    fuse_notify_store_out what{};
+    std::memcpy(&what, body, sizeof what);
+    return fmt::format("notice of size {} of {}", what.offset + what.size, what.nodeid);
+  }
   if (head.error == kPrune) return "pruning";
   fuse_notify_inval_entry_out what{};
   std::memcpy(&what, body, sizeof what);
@@ -375,7 +381,15 @@ uint64_t SimKernel::handle_of(const FilePtr& file) {
 }
 
 bool SimKernel::is_direct(const FilePtr& file) {
-  return (file->open_flags & FOPEN_DIRECT_IO) != 0;
+  return (file->open_flags & FOPEN_DIRECT_IO) != 0 || (file->flags & O_DIRECT) != 0;
+}
+
+int SimKernel::flags_of(const FilePtr& file) {
+  return file->flags;
+}
+
+SimKernel::InodePtr SimKernel::held(const FilePtr& file) {
+  return file->inode;
 }
 
 bool SimKernel::writable(const FilePtr& file) {

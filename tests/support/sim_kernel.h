@@ -56,6 +56,7 @@ struct SimKernelSettings {
   bool readdirplus = true;
   bool checks_setattr =
       true;  // 6.15: ignores the attributes in a reply to SETATTR if they were invalidated in the meantime
+  bool clears_tail = false;  // 7.3: clears the last page past the size, in an extension and in a write-back
   uint64_t read_ahead_pages = 8;
   uint32_t thread = 0;  // of all calls; any other than 0 must make one call at a time
   // Maximum delay before a reply takes effect, once in `late_one_in` replies; the others are processed almost
@@ -101,15 +102,18 @@ class SimKernel final : public KernelDevice {
     uint64_t size = 0;
     uint32_t mode = 0;
     uint32_t nlink = 0;
+    Duration mtime{};  // since 1970
   };
   Task<Sys<Stat>> stat(std::string path);
   Task<Sys<Stat>> fstat(FilePtr file);
   Task<Sys<FilePtr>> open(std::string path, int flags, uint32_t mode = 0644);
-  // O_PATH: refers to the inode without opening it, as long as the pointer exists. The other two are calls through
+  // O_PATH: refers to the inode without opening it, as long as the pointer exists. The next calls go through
   // /proc/self/fd.
   Task<Sys<InodePtr>> hold(std::string path);
   Task<Sys<Stat>> stat_held(InodePtr inode);
   Task<Sys<FilePtr>> open_held(InodePtr inode, int flags);
+  Task<int> truncate_held(InodePtr inode, uint64_t size);
+  static InodePtr held(const FilePtr& file);
   // With `process` (Lock::process), its locks on the file are removed. The model assumes that the process is in
   // execve(), which holds a lock of the process until the reply has arrived.
   Task<int> close(FilePtr file, uint64_t process = 0);
@@ -121,16 +125,26 @@ class SimKernel final : public KernelDevice {
   Task<int> chmod(std::string path, uint32_t mode);
   Task<int> truncate(std::string path, uint64_t size);
   Task<int> ftruncate(FilePtr file, uint64_t size);
+  Task<int> set_mtime(FilePtr file, Duration since_1970);         // futimens(3)
   using Listing = std::vector<std::pair<std::string, uint64_t>>;  // names and inodes
   Task<Sys<Listing>> list(std::string path);
   Task<Sys<std::string>> read(FilePtr file, uint64_t offset, uint64_t size);
   // Appends if the file was opened with O_APPEND. Returns the number of bytes written.
   Task<Sys<uint64_t>> write(FilePtr file, uint64_t offset, std::string data);
-  Task<int> allocate(FilePtr file, uint64_t offset, uint64_t size);  // posix_fallocate(3)
+  Task<int> allocate(FilePtr file, uint64_t offset, uint64_t size, int mode = 0);  // fallocate(2)
+  struct Copied {
+    uint64_t bytes = 0;
+    bool by_mount = false;  // otherwise the kernel has read and written the bytes
+  };
+  // copy_file_range(2), with the same offset in both files.
+  Task<Sys<Copied>> copy(FilePtr from, FilePtr to, uint64_t offset, uint64_t size);
   Task<int> fsync(FilePtr file);
   // Through a shared mapping. Does not read past the end of the file (SIGBUS).
   Task<Sys<std::string>> load(FilePtr file, uint64_t offset, uint64_t size);
-  Task<int> store(FilePtr file, uint64_t offset, std::string data);
+  // Returns EFAULT at the end of the file, after storing the pages before it. `asks_size`: calls fstat(2) first.
+  Task<int> store(FilePtr file, uint64_t offset, std::string data, bool asks_size = true);
+  // The number of pages whose write-back has waited for a truncation.
+  uint64_t held_back() const { return held_back_; }
   // Mounts another filesystem on a directory. Paths still lead to the directory below it.
   Task<int> mount_on(std::string path);
   // The paths of the filesystems that the kernel has unmounted, because it dropped a name above them.
@@ -178,7 +192,8 @@ class SimKernel final : public KernelDevice {
   static uint64_t handle_of(const FilePtr& file);  // unique in this kernel; not the number that the mount uses
   // Number of replies whose attributes were ignored, because the inode was invalidated or changed in the meantime.
   static uint64_t put_away(const FilePtr& file);
-  static bool is_direct(const FilePtr& file);
+  static bool is_direct(const FilePtr& file);  // reads and writes bypass the pages
+  static int flags_of(const FilePtr& file);    // O_*
   static bool writable(const FilePtr& file);
   static bool created(const FilePtr& file);  // by the open() that returned it
   static bool flushes(const FilePtr& file);  // closing it sends a request
@@ -256,8 +271,13 @@ class SimKernel final : public KernelDevice {
   Task<int> remove_once(std::string path, bool directory, uint32_t look);
   Task<int> rename_once(std::string from, std::string to, uint32_t look);
   Task<int> link_once(std::string from, std::string to, uint32_t look);
+
+  // sim_kernel_sizes.cc
   Task<int> set_once(std::string path, fuse_setattr_in what, uint32_t look);
   Task<int> set_inode(InodePtr inode, fuse_setattr_in what, uint32_t look = 0);
+  Task<int> set_locked(InodePtr inode, fuse_setattr_in what, uint32_t look);
+  Task<int> truncate_in_open(FilePtr file);
+  Task<Sys<uint64_t>> request_copy(FilePtr from, FilePtr to, uint64_t offset, uint64_t size);
 
   // sim_kernel_replays.cc
   static void raise(Inode& directory, const std::string& name, bool exists);
@@ -278,7 +298,9 @@ class SimKernel final : public KernelDevice {
   // sim_kernel_pages.cc
   Task<void> lock_page(InodePtr inode, PagePtr page);
   void unlock_page(Inode& inode, Page& page);
-  Task<void> truncate_pages(InodePtr inode, uint64_t size);
+  Task<void> truncate_pages(InodePtr inode, uint64_t begin, uint64_t end = UINT64_MAX);
+  Task<void> truncate_page(InodePtr inode, PagePtr page, uint64_t begin, uint64_t end);
+  Task<void> clear_tail(InodePtr inode, uint64_t size, uint64_t end);
   Task<void> drop_pages(InodePtr inode, uint64_t first, uint64_t last);
   Task<Sys<PagePtr>> get_page(FilePtr file, uint64_t index);
   void read_pages(FilePtr file, uint64_t first, uint64_t last);
@@ -290,7 +312,7 @@ class SimKernel final : public KernelDevice {
   void written(Inode& inode, uint64_t end);
   Task<int> write_back(InodePtr inode, PagePtr page);
   Task<void> written_back(InodePtr inode, uint64_t first, uint64_t last);
-  Task<int> write_back_all(InodePtr inode);
+  Task<int> write_back_all(InodePtr inode, uint64_t first = 0, uint64_t last = UINT64_MAX);
 
   World& world_;
   Random& random_;
@@ -312,6 +334,7 @@ class SimKernel final : public KernelDevice {
   uint32_t next_thread_ = 1000;
   std::string hangs_;
   uint64_t answers_ = 0;
+  uint64_t held_back_ = 0;
   uint64_t version_ = 1;  // of attributes
   uint64_t evictions_ = 0;
   std::vector<std::string> unmounted_;

@@ -81,7 +81,11 @@ Task<Sys<SimKernel::Stat>> SimKernel::get_attributes(InodePtr inode, uint32_t fl
     attributes = out.attr;
     co_await change_attributes(inode, out.attr, until(out.attr_valid, out.attr_valid_nsec), version);
   }
-  Stat stat{.inode = inode->number, .size = attributes.size, .mode = attributes.mode, .nlink = attributes.nlink};
+  const Stat stat{.inode = inode->number,
+                  .size = attributes.size,
+                  .mode = attributes.mode,
+                  .nlink = attributes.nlink,
+                  .mtime = std::chrono::seconds(attributes.mtime) + Duration(attributes.mtimensec)};
   co_return Sys<Stat>{.value = stat};
 }
 
@@ -319,15 +323,9 @@ Task<Sys<SimKernel::FilePtr>> SimKernel::open_inode(InodePtr inode, int flags) {
   auto out = answer.as<fuse_open_out>();
   auto file = std::make_shared<File>(File{
       .inode = inode, .handle = out.fh, .open_flags = out.open_flags, .flags = flags & ~O_TRUNC, .serial = ++files_});
-  if ((flags & O_ACCMODE) != O_RDONLY) inode->writers.push_back(file);
-  if (truncates && atomic) {
-    inode->version = ++version_;
-    inode->size = 0;
-    invalidate_attributes(*inode);
-    co_await truncate_pages(inode, 0);
-  } else if (truncates) {
-    fuse_setattr_in cut{.valid = FATTR_SIZE | FATTR_FH, .fh = file->handle, .size = 0};
-    int failed = co_await set_inode(inode, cut);
+  if ((flags & O_ACCMODE) == O_RDWR) inode->writers.push_back(file);
+  if (truncates) {
+    const int failed = co_await truncate_in_open(file);
     if (failed != 0) {
       (void)co_await close(file);
       co_return Sys<FilePtr>{.error = failed};
@@ -357,7 +355,7 @@ Task<Sys<SimKernel::FilePtr>> SimKernel::create_locked(Walk at, int flags, uint3
                                           .flags = flags & ~(O_TRUNC | O_CREAT | O_EXCL),
                                           .serial = ++files_});
   file->created = true;
-  if ((flags & O_ACCMODE) != O_RDONLY) inode->writers.push_back(file);
+  if ((flags & O_ACCMODE) == O_RDWR) inode->writers.push_back(file);
   co_return Sys<FilePtr>{.value = file};
 }
 
@@ -540,56 +538,6 @@ Task<int> SimKernel::link(std::string from, std::string to) {
   co_await pause();
   int failed = co_await link_once(from, to, 0);
   if (failed == ESTALE) failed = co_await link_once(from, to, kRevalidate);
-  co_return failed;
-}
-
-Task<int> SimKernel::set_inode(InodePtr inode, fuse_setattr_in what, uint32_t look) {
-  RwLock::Hold lock = co_await RwLock::exclusive(inode->lock);
-  bool cut = (what.valid & FATTR_SIZE) != 0;
-  if (cut) inode->size_unstable = true;
-  uint64_t version = version_;
-  Answer answer = co_await ask(FUSE_SETATTR, inode->number, bytes_of(what), {}, caller_of(look));
-  if (cut) inode->size_unstable = false;
-  if (answer.error != 0) co_return answer.error;
-  auto out = answer.as<fuse_attr_out>();
-  TimePoint good_until = until(out.attr_valid, out.attr_valid_nsec);
-  if (settings_.checks_setattr && inode->version > version) good_until = {};
-  set_attributes(*inode, out.attr, good_until);
-  uint64_t before = std::exchange(inode->size, out.attr.size);
-  if (!inode->directory() && before != out.attr.size) {
-    co_await truncate_pages(inode, out.attr.size);
-    co_await drop_pages(inode, 0, UINT64_MAX);
-  }
-  co_return 0;
-}
-
-Task<int> SimKernel::set_once(std::string path, fuse_setattr_in what, uint32_t look) {
-  Sys<InodePtr> inode = co_await walk(std::move(path), look);
-  if (!inode) co_return inode.error;
-  int failed = co_await set_inode(inode.value, what);
-  co_return failed;
-}
-
-Task<int> SimKernel::chmod(std::string path, uint32_t mode) {
-  co_await pause();
-  fuse_setattr_in what{.valid = FATTR_MODE, .mode = mode};
-  int failed = co_await set_once(path, what, 0);
-  if (failed == ESTALE) failed = co_await set_once(path, what, kRevalidate);
-  co_return failed;
-}
-
-Task<int> SimKernel::truncate(std::string path, uint64_t size) {
-  co_await pause();
-  fuse_setattr_in what{.valid = FATTR_SIZE, .size = size};
-  int failed = co_await set_once(path, what, 0);
-  if (failed == ESTALE) failed = co_await set_once(path, what, kRevalidate);
-  co_return failed;
-}
-
-Task<int> SimKernel::ftruncate(FilePtr file, uint64_t size) {
-  co_await pause();
-  fuse_setattr_in what{.valid = FATTR_SIZE | FATTR_FH, .fh = file->handle, .size = size};
-  int failed = co_await set_inode(file->inode, what);
   co_return failed;
 }
 

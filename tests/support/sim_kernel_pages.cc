@@ -9,10 +9,6 @@ namespace cairn {
 
 namespace {
 constexpr uint64_t kWriteMax = 1 << 20;
-
-uint64_t page_of(uint64_t offset) {
-  return offset / kSimPageBytes;
-}
 }  // namespace
 
 // ---- page locks
@@ -28,30 +24,47 @@ void SimKernel::unlock_page(Inode& inode, Page& page) {
   inode.moved.notify_all();
 }
 
-// Drops the pages past the new end, and fills the rest of the last page with zeros.
-Task<void> SimKernel::truncate_pages(InodePtr inode, uint64_t size) {
-  for (;;) {
-    auto at = inode->pages.lower_bound(page_of(size));
-    if (at != inode->pages.end() && at->first * kSimPageBytes < size) {
-      PagePtr page = at->second;
-      co_await lock_page(inode, page);
-      if (page->in_cache) {
-        auto from = static_cast<size_t>(size % kSimPageBytes);
-        std::fill(page->data.begin() + static_cast<ptrdiff_t>(from), page->data.end(), '\0');
-      }
-      unlock_page(*inode, *page);
-      at = inode->pages.upper_bound(page_of(size));
-    }
-    if (at == inode->pages.end()) co_return;
-    PagePtr page = at->second;
-    co_await lock_page(inode, page);
-    if (page->in_cache) {
-      page->in_cache = false;
-      page->dirty = false;
-      inode->pages.erase(page->index);
-    }
-    unlock_page(*inode, *page);
+// truncate_inode_pages_range(): fills the bytes from `begin` to `end` with zeros. Drops the whole pages among them,
+// also dirty ones.
+Task<void> SimKernel::truncate_pages(InodePtr inode, uint64_t begin, uint64_t end) {
+  const auto is_inside = [=](const auto& item) {
+    return item.first * kSimPageBytes >= begin && (item.first + 1) * kSimPageBytes <= end;
+  };
+  // The first pass waits for nothing.
+  std::erase_if(inode->pages, [&](const auto& item) {
+    Page& page = *item.second;
+    if (is_inside(item) && !page.locked && !page.write_back) page.in_cache = page.dirty = false;
+    return !page.in_cache;
+  });
+  for (const uint64_t index : std::set{sim_page_of(begin), sim_page_of(end - 1)}) {
+    const auto edge = inode->pages.find(index);
+    if (edge != inode->pages.end()) co_await truncate_page(inode, edge->second, begin, end);
   }
+  for (;;) {
+    const auto left = std::ranges::find_if(inode->pages, is_inside);
+    if (left == inode->pages.end()) co_return;
+    co_await truncate_page(inode, left->second, begin, end);
+  }
+}
+
+Task<void> SimKernel::truncate_page(InodePtr inode, PagePtr page, uint64_t begin, uint64_t end) {
+  co_await lock_page(inode, page);
+  while (page->write_back)
+    co_await inode->moved.wait();
+  const uint64_t at = page->index * kSimPageBytes;
+  const uint64_t from = std::max(begin, at) - at, to = std::min(end - at, kSimPageBytes);
+  if (page->in_cache && to - from == kSimPageBytes) {
+    page->in_cache = page->dirty = false;
+    inode->pages.erase(page->index);
+  } else if (page->in_cache) {
+    std::fill_n(page->data.begin() + static_cast<ptrdiff_t>(from), to - from, '\0');
+  }
+  unlock_page(*inode, *page);
+}
+
+// For a call that extends the file from `size`, and leaves a hole up to `end`.
+Task<void> SimKernel::clear_tail(InodePtr inode, uint64_t size, uint64_t end) {
+  if (settings_.clears_tail && size < end) co_await truncate_pages(inode, size, end);
 }
 
 // invalidate_inode_pages2_range(): in ascending order, in a single pass.
@@ -122,7 +135,7 @@ Task<Sys<SimKernel::PagePtr>> SimKernel::get_page(FilePtr file, uint64_t index) 
   for (int failures = 0; failures < 3;) {
     auto found = inode->pages.find(index);
     if (found == inode->pages.end()) {
-      uint64_t end = std::max(index, inode->size == 0 ? 0 : page_of(inode->size - 1));
+      uint64_t end = std::max(index, inode->size == 0 ? 0 : sim_page_of(inode->size - 1));
       uint64_t last = index;
       uint64_t most = failures == 0 ? random_.below(settings_.read_ahead_pages) : 0;
       while (last < end && last - index < most && !inode->pages.contains(last + 1))
@@ -149,9 +162,9 @@ Task<Sys<std::string>> SimKernel::copy_pages(FilePtr file, uint64_t offset, uint
   while (out.size() < size) {
     uint64_t at = offset + out.size();
     if (at >= file->inode->size) break;
-    Sys<PagePtr> page = co_await get_page(file, page_of(at));
+    Sys<PagePtr> page = co_await get_page(file, sim_page_of(at));
     if (!page) co_return Sys<std::string>{.error = page.error};
-    uint64_t end = std::min({offset + size, (page_of(at) + 1) * kSimPageBytes, file->inode->size});
+    uint64_t end = std::min({offset + size, (sim_page_of(at) + 1) * kSimPageBytes, file->inode->size});
     if (at >= end) break;
     out.append(page.value->data.data() + at % kSimPageBytes, end - at);
     if (random_.chance(1, 8)) co_await pause();
@@ -160,7 +173,8 @@ Task<Sys<std::string>> SimKernel::copy_pages(FilePtr file, uint64_t offset, uint
 }
 
 Task<Sys<std::string>> SimKernel::read_direct(FilePtr file, uint64_t offset, uint64_t size) {
-  if ((flags2_ & 16) != 0) (void)co_await write_back_all(file->inode);
+  if ((flags2_ & 16) != 0 || (file->open_flags & FOPEN_DIRECT_IO) == 0)
+    (void)co_await write_back_all(file->inode, sim_page_of(offset), sim_page_of(offset + size - 1));
   fuse_read_in read{.fh = file->handle,
                     .offset = offset,
                     .size = static_cast<uint32_t>(size),
@@ -173,15 +187,19 @@ Task<Sys<std::string>> SimKernel::read_direct(FilePtr file, uint64_t offset, uin
 
 Task<Sys<std::string>> SimKernel::read(FilePtr file, uint64_t offset, uint64_t size) {
   co_await pause();
-  if (is_direct(file)) {
-    Sys<std::string> data = co_await read_direct(file, offset, size);
-    co_return data;
-  }
-  if (offset + size > file->inode->size) {
+  // With O_DIRECT alone, a read ends at the kernel's size, like one through the pages.
+  const bool knows_size = (file->open_flags & FOPEN_DIRECT_IO) == 0;
+  if (knows_size && offset + size > file->inode->size) {
     Sys<Stat> known = co_await get_attributes(file->inode, FUSE_GETATTR_FH);
     if (!known) co_return Sys<std::string>{.error = known.error};
   }
-  Sys<std::string> data = co_await copy_pages(file, offset, size);
+  if (!is_direct(file)) {
+    Sys<std::string> data = co_await copy_pages(file, offset, size);
+    co_return data;
+  }
+  if (knows_size && offset >= file->inode->size) co_return Sys<std::string>{};
+  if (knows_size) size = std::min(size, file->inode->size - offset);
+  Sys<std::string> data = co_await read_direct(file, offset, size);
   co_return data;
 }
 
@@ -199,7 +217,7 @@ Task<SimKernel::Answer> SimKernel::send_write(FilePtr file, uint64_t offset, std
                       .size = static_cast<uint32_t>(data.size()),
                       .write_flags = flags,
                       .lock_owner = 0,
-                      .flags = static_cast<uint32_t>(file->flags)};
+                      .flags = flags == FUSE_WRITE_CACHE ? 0 : static_cast<uint32_t>(file->flags)};
   Answer answer = co_await ask(FUSE_WRITE, file->inode->number, bytes_of(write) + data);
   if (answer.error == 0 && answer.as<fuse_write_out>().size != data.size()) answer.error = EIO;
   co_return answer;
@@ -230,6 +248,7 @@ Task<Sys<uint64_t>> SimKernel::write_pages(FilePtr file, uint64_t offset, std::s
   InodePtr inode = file->inode;
   uint64_t done = 0;
   int error = 0;
+  co_await clear_tail(inode, inode->size, offset);
   if (inode->size < offset + data.size()) inode->size_unstable = true;
   while (done < data.size() && error == 0) {
     std::vector<PagePtr> pages;
@@ -238,8 +257,8 @@ Task<Sys<uint64_t>> SimKernel::write_pages(FilePtr file, uint64_t offset, std::s
     while (done < data.size() && !held && done - begin < kWriteMax) {
       uint64_t at = offset + done;
       uint64_t part = std::min<uint64_t>(kSimPageBytes - at % kSimPageBytes, data.size() - done);
-      PagePtr& slot = inode->pages[page_of(at)];
-      if (!slot) slot = std::make_shared<Page>(Page{.index = page_of(at)});
+      PagePtr& slot = inode->pages[sim_page_of(at)];
+      if (!slot) slot = std::make_shared<Page>(Page{.index = sim_page_of(at)});
       PagePtr page = slot;
       co_await lock_page(inode, page);
       if (!page->in_cache) {
@@ -257,7 +276,7 @@ Task<Sys<uint64_t>> SimKernel::write_pages(FilePtr file, uint64_t offset, std::s
         held = page;
       }
     }
-    co_await written_back(inode, page_of(offset + begin), page_of(offset + done - 1));
+    co_await written_back(inode, sim_page_of(offset + begin), sim_page_of(offset + done - 1));
     Answer answer = co_await send_write(file, offset + begin, data.substr(begin, done - begin), 0);
     error = answer.error;
     if (error != 0) {
@@ -271,29 +290,24 @@ Task<Sys<uint64_t>> SimKernel::write_pages(FilePtr file, uint64_t offset, std::s
   co_return Sys<uint64_t>{.error = done > 0 ? 0 : error, .value = done};
 }
 
+// Before Linux 6.6, a handle with FOPEN_DIRECT_IO leaves the pages alone.
 Task<Sys<uint64_t>> SimKernel::write_direct(FilePtr file, uint64_t offset, std::string data) {
-  InodePtr inode = file->inode;
-  if (settings_.direct_mmap) {
-    (void)co_await write_back_all(inode);
-    co_await drop_pages(inode, page_of(offset), page_of(offset + data.size() - 1));
-  }
-  if (inode->size < offset + data.size()) inode->size_unstable = true;
-  uint64_t size = data.size();
-  co_await written_back(inode, page_of(offset), page_of(offset + size - 1));
-  Answer answer = co_await send_write(file, offset, std::move(data), FUSE_WRITE_LOCKOWNER);
-  written(*inode, answer.error == 0 ? offset + size : 0);
-  co_return Sys<uint64_t>{.error = answer.error, .value = answer.error == 0 ? size : 0};
-}
-
-Task<int> SimKernel::allocate(FilePtr file, uint64_t offset, uint64_t size) {
-  co_await pause();
   const InodePtr inode = file->inode;
-  const RwLock::Hold lock = co_await RwLock::exclusive(inode->lock);
-  inode->size_unstable = true;
-  const fuse_fallocate_in range{.fh = file->handle, .offset = offset, .length = size};
-  const Answer answer = co_await ask(FUSE_FALLOCATE, inode->number, bytes_of(range));
+  const uint64_t size = data.size(), first = sim_page_of(offset), last = sim_page_of(offset + size - 1);
+  const bool o_direct = (file->open_flags & FOPEN_DIRECT_IO) == 0;
+  if (o_direct || settings_.direct_mmap) {
+    (void)co_await write_back_all(inode, first, last);
+    co_await drop_pages(inode, first, last);
+  }
+  const bool extends = inode->size < offset + size;
+  co_await written_back(inode, first, last);
+  const Answer answer = co_await send_write(file, offset, std::move(data), FUSE_WRITE_LOCKOWNER);
   written(*inode, answer.error == 0 ? offset + size : 0);
-  co_return answer.error;
+  if (answer.error == 0 && (o_direct || settings_.recent)) co_await drop_pages(inode, first, last);
+  // fuse_do_truncate(): the kernel tries to undo a failed extension.
+  if (answer.error != 0 && o_direct && extends)
+    (void)co_await set_locked(inode, {.valid = FATTR_SIZE | FATTR_FH, .fh = file->handle, .size = inode->size}, 0);
+  co_return Sys<uint64_t>{.error = answer.error, .value = answer.error == 0 ? size : 0};
 }
 
 Task<Sys<uint64_t>> SimKernel::write(FilePtr file, uint64_t offset, std::string data) {
@@ -312,7 +326,8 @@ Task<Sys<uint64_t>> SimKernel::write(FilePtr file, uint64_t offset, std::string 
 
 // ---- mappings
 
-// The caller must have locked the page, or be its only user.
+// The caller must have locked the page, or be its only user. During a truncation, the WRITE waits, and then ends at
+// the new size (fuse_flush_writepages()).
 Task<int> SimKernel::write_back(InodePtr inode, PagePtr page) {
   while (page->write_back)
     co_await inode->moved.wait();
@@ -322,23 +337,34 @@ Task<int> SimKernel::write_back(InodePtr inode, PagePtr page) {
     if (FilePtr one = writer.lock(); one && !one->closed) file = one;
   }
   page->dirty = false;
-  uint64_t at = page->index * kSimPageBytes;
+  const uint64_t at = page->index * kSimPageBytes;
   if (!file || at >= inode->size) co_return 0;
+  if (settings_.clears_tail && inode->size - at < kSimPageBytes)
+    std::fill(page->data.begin() + static_cast<ptrdiff_t>(inode->size - at), page->data.end(), '\0');
   page->write_back = true;
   ++file->write_backs;
-  std::string data(page->data.data(), std::min(kSimPageBytes, inode->size - at));
-  Answer answer = co_await send_write(file, at, std::move(data), FUSE_WRITE_CACHE);
+  if (inode->no_write) ++held_back_;
+  while (inode->no_write)
+    co_await inode->moved.wait();
+  Answer answer;
+  if (at < inode->size) {
+    ++inode->write_backs;
+    std::string data(page->data.data(), std::min(kSimPageBytes, inode->size - at));
+    answer = co_await send_write(file, at, std::move(data), FUSE_WRITE_CACHE);
+    --inode->write_backs;
+    invalidate_attributes(*inode);
+  }
   page->write_back = false;
   --file->write_backs;
   inode->moved.notify_all();
   co_return answer.error;
 }
 
-Task<int> SimKernel::write_back_all(InodePtr inode) {
+Task<int> SimKernel::write_back_all(InodePtr inode, uint64_t first, uint64_t last) {
   int failed = 0;
   std::vector<PagePtr> pages;
   for (const auto& [index, page] : inode->pages) {
-    if (page->dirty || page->write_back) pages.push_back(page);
+    if (index >= first && index <= last && (page->dirty || page->write_back)) pages.push_back(page);
   }
   for (const PagePtr& page : pages) {
     co_await lock_page(inode, page);
@@ -351,22 +377,26 @@ Task<int> SimKernel::write_back_all(InodePtr inode) {
   co_return failed;
 }
 
-Task<int> SimKernel::store(FilePtr file, uint64_t offset, std::string data) {
+// Like a careful program, it stores nothing past the kernel's size, not even in the last page.
+Task<int> SimKernel::store(FilePtr file, uint64_t offset, std::string data, bool asks_size) {
   co_await pause();
-  InodePtr inode = file->inode;
-  // Like a careful application: an access past the end, or past what the kernel considers the end, would be SIGBUS.
-  Sys<Stat> known = co_await get_attributes(inode);
-  if (!known) co_return known.error;
+  const InodePtr inode = file->inode;
+  if (asks_size) {
+    const Sys<Stat> known = co_await get_attributes(inode);
+    if (!known) co_return known.error;
+    if (offset + data.size() > known.value.size) co_return EFAULT;
+  }
   if (offset + data.size() > inode->size) co_return EFAULT;
   for (uint64_t done = 0; done < data.size();) {
-    uint64_t at = offset + done;
-    Sys<PagePtr> page = co_await get_page(file, page_of(at));
+    const uint64_t at = offset + done;
+    const uint64_t part = std::min<uint64_t>(kSimPageBytes - at % kSimPageBytes, data.size() - done);
+    if (at + part > inode->size) co_return EFAULT;
+    const Sys<PagePtr> page = co_await get_page(file, sim_page_of(at));
     if (!page) co_return page.error;
     co_await lock_page(inode, page.value);
     while (page.value->write_back)
       co_await inode->moved.wait();
-    if (page.value->in_cache && page.value->up_to_date) {
-      uint64_t part = std::min<uint64_t>(kSimPageBytes - at % kSimPageBytes, data.size() - done);
+    if (page.value->in_cache && page.value->up_to_date && at + part <= inode->size) {
       std::copy_n(data.begin() + static_cast<ptrdiff_t>(done), part,
                   page.value->data.begin() + static_cast<ptrdiff_t>(at % kSimPageBytes));
       page.value->dirty = true;

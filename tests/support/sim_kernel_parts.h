@@ -17,7 +17,7 @@ struct SimKernel::Page {
   bool up_to_date = false;
   bool locked = false;
   bool dirty = false;       // by a store through a mapping
-  bool write_back = false;  // a WRITE of it is in progress
+  bool write_back = false;  // its WRITE is in progress, or waits for a truncation
   std::array<char, kSimPageBytes> data{};
 };
 
@@ -65,6 +65,8 @@ struct SimKernel::Inode : std::enable_shared_from_this<SimKernel::Inode> {
   // Files only.
   std::map<uint64_t, PagePtr> pages;
   std::vector<std::weak_ptr<File>> writers;  // handles that can write back dirty pages
+  bool no_write = false;                     // FUSE_NOWRITE: write-backs wait, during a truncation
+  uint32_t write_backs = 0;                  // that were sent
   Condition moved;                           // a page was unlocked, or `looked_up` has changed
 };
 
@@ -101,6 +103,10 @@ struct SimKernel::Pending {
   std::shared_ptr<Answer> answer;           // shared with the caller
   bool interrupted = false;                 // before the process has read the request
 };
+
+inline uint64_t sim_page_of(uint64_t offset) {
+  return offset / kSimPageBytes;
+}
 
 template <class T>
 std::string bytes_of(const T& value) {
