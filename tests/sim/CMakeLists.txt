@@ -170,6 +170,8 @@ cairn_seeds_test(sim_rebooted_disk_seed PROGRAM cairn_sim SEED 57400709 COUNT 1 
 # A disk fails whose chunk is also on another disk of the server.
 cairn_seeds_test(sim_duplicate_on_failed_disk_seed PROGRAM cairn_sim SEED 57404523 COUNT 1 ARGS --survival)
 cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 2 ARGS --survival --twice)
+# An operator acts on the status, on df, and on the answers to stops, maintenances and drains.
+cairn_seeds_test(sim_operator_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 300 ARGS --survival --operator)
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 100 LONG 100 ARGS --kernel --faults none)
 cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 40 LONG 60 ARGS --kernel)

@@ -34,6 +34,7 @@ struct Arguments {
   bool trees = false;
   bool mirror = false;
   bool survival = false;
+  bool has_operator = false;
   bool restarts = false;
   double bound = 0;
 };
@@ -49,6 +50,7 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
                       : arguments.trees  ? run_tree_seed
                       : arguments.kernel ? run_kernel_seed
                                          : run_seed;
+  if (arguments.has_operator) run_workload = survival::run_operator_seed;
   RunResult result = run_workload(seed, options);
   for (const auto& [name, count] : result.counts)
     counts[name] += count;
@@ -69,8 +71,8 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
         result.trace_hash);
   }
   if (!ok && arguments.survival) {
-    fmt::print("  {}\n  again: cairn_sim --survival --seed {} --masters {} --steps {} --story\n", result.failure, seed,
-               result.masters, options.operations);
+    fmt::print("  {}\n  again: cairn_sim --survival {}--seed {} --masters {} --steps {} --story\n", result.failure,
+               arguments.has_operator ? "--operator " : "", seed, result.masters, options.operations);
   } else if (!ok && arguments.mirror) {
     fmt::print("  {}\n  again: cairn_sim --mirror --seed {} --masters {} --steps {} --faults {} --story\n",
                result.failure, seed, options.masters, options.operations, arguments.faults);
@@ -112,6 +114,9 @@ int run(int argc, char** argv) {
   app.add_flag("--mirror", arguments.mirror, "Instead: two clusters and a mirror; with or without faults");
   app.add_flag("--survival", arguments.survival,
                "Instead: check the masters' claims about losses and stops, in random layouts");
+  app.add_flag("--operator", arguments.has_operator,
+               "With --survival: add maintenances, drains and full disks, and act on the masters' answers")
+      ->needs("--survival");
   app.add_option("--bound", arguments.bound,
                  "With --kernel: seconds that a call may take (default: what the worst faults may cost)");
   app.add_flag("--names", arguments.names, "Mounts change names locally, and report to the masters afterwards");

@@ -6,6 +6,10 @@ cairn_library(survival_sim
     ground_truth.cc
     history.cc
     layout.cc
+    operator/beliefs.cc
+    operator/drains.cc
+    operator/operator.cc
+    operator/orders.cc
     promises.cc
     scene.cc
     survival_run.cc

@@ -123,6 +123,7 @@ void Chunkservers::start(size_t number) {
   if (server.has_label) settings.labels = {kLabel};
   settings.store.open_kv = open_watched_store;
   settings.store.watched = true;
+  settings.store.reserve_bytes = reserve_bytes_;
   const std::string boot_id = fmt::format("machine{}-boot-{}", server.machine, boots_[server.machine]);
   server.node->start([=](World& node) { return std::make_shared<Process>(node, boot_id, settings); });
 }
@@ -191,6 +192,24 @@ Numbers Chunkservers::pull_disk(size_t disk) {
   return users;
 }
 
+void Chunkservers::shrink_disks(size_t number, uint64_t free_bytes) {
+  Server& server = servers_[number];
+  const std::vector<DiskReport> disks = serving(*server.node)->servers.server()->store().disk_reports();
+  for (const DiskReport& disk : disks) {
+    for (Directory& directory : server.directories) {
+      if (disk.folder == directory.mountpoint + "/data" && disk.total_bytes > 0)
+        directory.memory.set_capacity(disk.total_bytes - disk.free_bytes + free_bytes / disks.size());
+    }
+  }
+  server.has_shrunk = true;
+}
+
+void Chunkservers::restore_disks(size_t number) {
+  for (Directory& directory : servers_[number].directories)
+    directory.memory.set_capacity(kDirectoryBytes);
+  servers_[number].has_shrunk = false;
+}
+
 void Chunkservers::put_back_disk(size_t disk) {
   for (size_t number : all()) {
     bool uses = false;
@@ -249,6 +268,14 @@ bool Chunkservers::have_all_registered() const {
   return std::ranges::all_of(servers_, [](const Server& one) { return !one.node->running() || has_registered(one); });
 }
 
+DiskSpace Chunkservers::space(size_t number) const {
+  if (!has_shrunk(number)) return {.total_bytes = kDirectoryBytes, .free_bytes = kDirectoryBytes / 2};
+  const Process* process = serving(*servers_[number].node);
+  if (!process) return {.total_bytes = kDirectoryBytes};
+  const StoreSpace space = process->servers.server()->store().space();
+  return {.total_bytes = space.total_bytes, .free_bytes = space.free_bytes};
+}
+
 std::string Chunkservers::address(size_t number) const {
   return "tcp:" + servers_[number].node->name() + ":9410";
 }
@@ -289,7 +316,8 @@ std::vector<Holder> Chunkservers::holders() const {
   std::vector<Holder> found;
   for (size_t number : all()) {
     for (const Directory& directory : servers_[number].directories) {
-      if (directory.configured) found.push_back({place(number, directory), &directory.watch});
+      if (directory.configured)
+        found.push_back({place(number, directory), &directory.watch, directory.mountpoint + "/data"});
     }
   }
   return found;

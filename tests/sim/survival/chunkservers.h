@@ -24,11 +24,13 @@ using Numbers = std::set<size_t>;  // of chunkservers
 struct Holder {
   Place place;
   const StoreWatch* store = nullptr;
+  std::string folder;
 };
 
 class Chunkservers {
  public:
-  Chunkservers(SimCluster& cluster, DiskSpeed speed) : cluster_(cluster), speed_(speed) {}
+  Chunkservers(SimCluster& cluster, DiskSpeed speed, uint64_t reserve_bytes)
+      : cluster_(cluster), speed_(speed), reserve_bytes_(reserve_bytes) {}
   ~Chunkservers();
 
   // Also starts it. Returns its number.
@@ -43,6 +45,9 @@ class Chunkservers {
   void destroy(size_t number);
   // Its chunkservers keep running, and notice it immediately. Returns them.
   Numbers pull_disk(size_t disk);
+  // Changes the size of its disks, so that writers find this much space on them together. The chunkserver must serve.
+  void shrink_disks(size_t number, uint64_t free_bytes);
+  void restore_disks(size_t number);
 
   // These four restart the chunkservers concerned, or start them.
   void put_back_disk(size_t disk);
@@ -52,11 +57,16 @@ class Chunkservers {
 
   // The masters have accepted these commands.
   void set_draining(size_t number, bool draining) { servers_[number].draining = draining; }
+  void set_in_maintenance(size_t number, bool in_maintenance) { servers_[number].in_maintenance = in_maintenance; }
   void set_removed(size_t number) { servers_[number].removed = true; }
 
   Numbers all() const;  // that were not removed
   Numbers running() const;
   bool is_draining(size_t number) const { return servers_[number].draining; }
+  bool is_in_maintenance(size_t number) const { return servers_[number].in_maintenance; }
+  bool has_shrunk(size_t number) const { return servers_[number].has_shrunk; }
+  // By the chunkserver's own count. With disks that have shrunk, no space is free unless the chunkserver serves.
+  DiskSpace space(size_t number) const;
   bool is_registered(size_t number) const { return has_registered(servers_[number]); }
   bool have_all_registered() const;  // that run
   std::string address(size_t number) const;
@@ -90,6 +100,7 @@ class Chunkservers {
     size_t machine = 0;
     std::string domain;
     bool has_label = false, draining = false, destroyed = false, removed = false;
+    bool in_maintenance = false, has_shrunk = false;
     std::deque<Directory> directories;
     TimePoint ended_at{};  // its last process
   };
@@ -102,6 +113,7 @@ class Chunkservers {
 
   SimCluster& cluster_;
   const DiskSpeed speed_;
+  const uint64_t reserve_bytes_;  // of each disk
   uint64_t changes_ = 0;
   std::map<size_t, uint64_t> boots_;  // by machine
   std::deque<Server> servers_;

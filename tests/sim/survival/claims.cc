@@ -237,7 +237,9 @@ std::string Claims::compare_calm() {
   const std::string difference = compare_exactly(survival, chunks);
   if (!difference.empty()) return difference;
   const std::vector<Place> places = scene_.servers.readable();
-  return find_unhealed(scene_.cluster, *status, places.size(), explained_warnings(chunks, places, takers_of(scene_)));
+  const size_t min_copies = std::max<size_t>(scene_.settings.default_min_copies, scene_.files.highest_min_copies());
+  return find_unhealed(scene_.cluster, *status, places.size(),
+                       explained_warnings(chunks, places, takers_of(scene_), min_copies));
 }
 
 Loss loss_of(const Numbers& servers) {

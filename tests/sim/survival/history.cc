@@ -10,7 +10,6 @@ namespace cairn::survival {
 
 namespace {
 using namespace std::chrono_literals;
-constexpr size_t kFilesMax = 14;  // including those in snapshots
 constexpr size_t kServersMin = 3;
 constexpr Duration kElectionMax = 60s;
 }  // namespace
@@ -39,11 +38,17 @@ void History::step() {
   for (;;) {
     const auto [step, weight] = scene_.any_of(kSteps);
     if (!scene_.random->chance(weight, 5)) continue;
-    if (!scene_.simulator().run_until([this] { return scene_.cluster.leading_master().has_value(); }, kElectionMax))
-      return scene_.fail("no master leads");
+    if (!wait_for_leader()) return;
     (this->*step)();
     return pass(scene_.some(scene_.any_of(std::array<Duration, 4>{20ms, 1s, 5s, 10s})));
   }
+}
+
+bool History::wait_for_leader() {
+  if (scene_.simulator().run_until([this] { return scene_.cluster.leading_master().has_value(); }, kElectionMax))
+    return true;
+  scene_.fail("no master leads");
+  return false;
 }
 
 void History::pass(Duration time) {
@@ -122,15 +127,20 @@ void History::expect_readable(const std::set<InodeId>& files, const std::string&
   scene_.result.counts["files read in trials"] += files.size();
 }
 
-void History::expect_writable(const std::set<InodeId>& files, const std::string& after) {
+void History::expect_writable(const std::set<InodeId>& inodes, const std::string& after) {
   const auto expect = [&](const Result<std::string>& outcome) {
     if (!scene_.tell(outcome)) scene_.fail(after + ": " + outcome.error().message());
     scene_.count("files written in trials");
   };
   for (const UserFile& file : std::vector(scene_.files.all())) {
-    if (scene_.ok() && !file.in_snapshot && files.contains(file.inode)) expect(scene_.files.write(file.inode));
+    if (scene_.ok() && inodes.contains(file.inode)) expect(scene_.files.write(file.inode));
   }
-  if (scene_.ok()) expect(scene_.files.create());
+  std::vector<InodeId> directories = scene_.files.directories();
+  std::erase_if(directories, [&](InodeId one) { return !inodes.contains(one); });
+  if (!scene_.settings.has_operator && !directories.empty()) directories = {scene_.any_of(directories)};
+  for (const InodeId directory : directories) {
+    if (scene_.ok()) expect(scene_.files.create(directory));
+  }
 }
 
 void History::try_claimed_loss() {
@@ -161,15 +171,21 @@ void History::try_claimed_loss() {
 void History::try_stop() {
   if (scene_.random->chance(1, 2)) stop_server();
   const Numbers stopping = draw_servers(scene_.random->chance(2, 3) ? 1 : 3);
-  if (stopping.empty() || !claims_.allows_stop(stopping)) return;
+  if (!stopping.empty() && stop_if_allowed(stopping)) start_later(stopping);
+}
+
+// A maintenance is a part of the stop that it announces.
+bool History::stop_if_allowed(const Numbers& stopping) {
+  if (!claims_.allows_stop(stopping)) return false;
   ++scene_.result.faults;
   const std::set<InodeId> files = scene_.files_that_survive(loss_of(stopping));
-  const bool was_writable = scene_.can_write();
+  const std::set<InodeId> writable =
+      scene_.writable_with(scene_.takers(kSpaceForWriters, stopping).size(), loss_of(stopping));
   scene_.servers.stop(stopping);
   const std::string after = "after the allowed stop of " + loss_of(stopping).text();
   expect_readable(files, after);
-  if (was_writable) expect_writable(files, after);
-  start_later(stopping);
+  expect_writable(writable, after);
+  return true;
 }
 
 // ---- faults
@@ -326,14 +342,15 @@ void History::take_snapshot() {
 
 // A write that cannot succeed would only wait for its timeout.
 void History::write_file() {
-  if (!scene_.can_write()) return;
-  const std::set<InodeId> readable = scene_.files_that_survive(loss_of({}));
-  std::vector<InodeId> inodes;
+  const std::set<InodeId> writable = scene_.writable_with(scene_.takers().size());
+  std::vector<InodeId> inodes, directories = scene_.files.directories();
   for (const UserFile& file : scene_.files.all()) {
-    if (!file.in_snapshot && readable.contains(file.inode)) inodes.push_back(file.inode);
+    if (writable.contains(file.inode)) inodes.push_back(file.inode);
   }
+  std::erase_if(directories, [&](InodeId one) { return !writable.contains(one); });
+  if (directories.empty()) return;
   const bool creates = inodes.empty() || (scene_.files.all().size() < kFilesMax && scene_.random->chance(1, 2));
-  scene_.tell(creates ? scene_.files.create() : scene_.files.write(scene_.any_of(inodes)));
+  scene_.tell(creates ? scene_.files.create(scene_.any_of(directories)) : scene_.files.write(scene_.any_of(inodes)));
 }
 
 }  // namespace cairn::survival

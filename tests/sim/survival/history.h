@@ -13,6 +13,8 @@
 
 namespace cairn::survival {
 
+inline constexpr size_t kFilesMax = 14;  // including those in snapshots
+
 class History {
  public:
   History(Scene& scene, Claims& claims) : scene_(scene), claims_(claims) {}
@@ -22,6 +24,15 @@ class History {
   void pass(Duration time);
   // Brings back all that is to return, and removes the chunkservers that are lost.
   void end_faults();
+  // False: the Scene has failed, because no master leads.
+  bool wait_for_leader();
+
+  // If the leader allows it, stops the chunkservers, and then reads and writes. Returns whether they have stopped.
+  bool stop_if_allowed(const Numbers& stopping);
+  void start_later(const Numbers& servers);
+  // These fail the Scene unless the files can be read, or written. A directory gets a new file.
+  void expect_readable(const std::set<InodeId>& files, const std::string& after);
+  void expect_writable(const std::set<InodeId>& inodes, const std::string& after);
 
  private:
   void try_claimed_loss();
@@ -45,11 +56,8 @@ class History {
   Numbers pull(size_t disk);
   bool may_be_lost_forever(const Loss& loss);
   void remove(size_t server);
-  void expect_readable(const std::set<InodeId>& files, const std::string& after);
-  void expect_writable(const std::set<InodeId>& files, const std::string& after);
   // Runs `action` before or after the masters notice the fault, or after they have repaired it.
   void later(std::string what, std::function<void()> action);
-  void start_later(const Numbers& servers);
   void put_back_later(size_t disk);
   void run_next_action();
   void note_fault(const std::string& what);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "common/coding/code.h"
 
@@ -96,14 +97,16 @@ int promised_losses(Goal goal, Unit unit, std::span<const Place> takers) {
 }
 
 std::set<WarningCode> explained_warnings(std::span<const PlacedChunk> chunks, std::span<const Place> places,
-                                         std::span<const Place> takers) {
+                                         std::span<const Place> takers, size_t min_copies) {
   using enum WarningCode;
   std::set<WarningCode> codes;
   if (has_unnamed(places)) codes.insert(kChunkserverWithoutDomain);
   if (shares_disks(places)) codes.insert(kDiskShared);
   const int servers = count_units(takers, {Unit::kServer});
-  if (servers < 3) codes.insert({kTooFewChunkservers, kNoSpareChunkserver});
-  if (servers < 2) codes.insert({kCannotWrite, kChunksSingleCopy});
+  if (servers < 3) codes.insert(kTooFewChunkservers);
+  if (servers < 2) codes.insert(kChunksSingleCopy);
+  if (std::cmp_less_equal(servers, min_copies)) codes.insert(kNoSpareChunkserver);
+  if (std::cmp_less(servers, min_copies)) codes.insert(kCannotWrite);
   const bool parts_fit = needs_no_warning(kFourPlusTwo.number, takers) && !is_second_machine_drained(places, takers);
   if (!parts_fit) codes.insert(kCodingBlocked);
   for (const PlacedChunk& chunk : chunks) {

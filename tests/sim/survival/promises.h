@@ -14,8 +14,8 @@ int promised_losses(Goal goal, Unit unit, std::span<const Place> takers);
 bool needs_no_warning(Goal goal, std::span<const Place> takers);
 // Then the chunkservers of the first machine do not count as machines yet, and lost parts have no place.
 bool is_second_machine_drained(std::span<const Place> places, std::span<const Place> takers);
-// The warnings that no repair can end in this layout.
+// The warnings that no repair can end in this layout. `min_copies`: the highest that writers may need.
 std::set<WarningCode> explained_warnings(std::span<const PlacedChunk> chunks, std::span<const Place> places,
-                                         std::span<const Place> takers);
+                                         std::span<const Place> takers, size_t min_copies);
 
 }  // namespace cairn::survival

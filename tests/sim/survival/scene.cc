@@ -9,11 +9,12 @@ namespace cairn::survival {
 
 namespace {
 
-SimClusterOptions draw_cluster(Random& random, const WorkloadOptions& options) {
+SimClusterOptions draw_cluster(Random& random, const WorkloadOptions& options, const OperatorSettings& settings) {
   SimClusterOptions cluster{.masters = random.chance(2, 3) ? 1u : 3u, .chunkservers = 0, .mounts = UserFiles::kMounts};
   if (options.masters != 0) cluster.masters = options.masters;
   if (options.events) cluster.simulator.trace = options.story;
   code_quickly(cluster);
+  cluster.master.default_min_copies = settings.default_min_copies;
   // Waiting costs most of the events, above all with three masters.
   cluster.master.heartbeat = std::chrono::milliseconds(200);
   cluster.master.election_timeout = std::chrono::seconds(1);
@@ -27,15 +28,17 @@ SimClusterOptions draw_cluster(Random& random, const WorkloadOptions& options) {
 
 }  // namespace
 
-Scene::Scene(uint64_t seed, const WorkloadOptions& options_in)
+Scene::Scene(uint64_t seed, const WorkloadOptions& options_in, const OperatorSettings& settings_in)
     : options(options_in),
+      settings(settings_in),
       random(make_seeded_random(seed)),
       layout(*random),
-      cluster(seed, draw_cluster(*random, options)),
-      servers(cluster, {.sync = some(std::chrono::milliseconds(30))}),
+      cluster(seed, draw_cluster(*random, options, settings)),
+      servers(cluster, {.sync = some(std::chrono::milliseconds(30))}, settings.reserve_bytes),
       administrator(cluster),
       // A single copy forbids most stops.
-      files(cluster, administrator, *random, static_cast<uint8_t>(1 + random->below(3)), layout.has_labels()) {}
+      files(cluster, administrator, *random, static_cast<uint8_t>(1 + random->below(3)), layout.has_labels(),
+            settings) {}
 
 void Scene::fail(const std::string& why) {
   if (!ok()) return;
@@ -114,12 +117,34 @@ std::set<InodeId> Scene::files_that_survive(const Loss& loss) {
   return inodes;
 }
 
-bool Scene::can_write() {
-  Numbers takers;
+Numbers Scene::takers(uint64_t free_bytes, const Numbers& excused) {
+  Numbers found;
   for (const Place& place : servers.readable()) {
-    if (!servers.is_draining(place.server)) takers.insert(place.server);
+    const size_t server = place.server;
+    const bool is_announced = servers.is_in_maintenance(server) && !excused.contains(server);
+    if (!servers.is_draining(server) && !is_announced && servers.space(server).free_bytes >= free_bytes)
+      found.insert(server);
   }
-  return takers.size() >= MasterSettings{}.default_min_copies;
+  return found;
+}
+
+// A chunk keeps the min_copies with which it was allocated.
+size_t Scene::min_copies_of(InodeId inode) {
+  const Attributes attributes = machine().get_attributes(inode, ReadMode::kMayBlock).value();
+  if (attributes.type == FileType::kDirectory) return attributes.min_copies;
+  return std::max(attributes.min_copies,
+                  machine().layout(inode, 0, 1, ReadMode::kMayBlock).value().at(0).chunk.min_copies);
+}
+
+std::set<InodeId> Scene::writable_with(size_t takers, const Loss& loss) {
+  if (!settings.has_operator && takers < settings.default_min_copies) return {};
+  std::set<InodeId> inodes = files_that_survive(loss);
+  for (const UserFile& file : files.all()) {
+    if (file.in_snapshot) inodes.erase(file.inode);
+  }
+  inodes.insert(files.directories().begin(), files.directories().end());
+  std::erase_if(inodes, [&](InodeId inode) { return min_copies_of(inode) > takers; });
+  return inodes;
 }
 
 }  // namespace cairn::survival

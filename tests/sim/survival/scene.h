@@ -12,12 +12,16 @@
 #include "tests/sim/cold_user.h"
 #include "tests/sim/random_workload.h"
 #include "tests/sim/survival/chunkservers.h"
+#include "tests/sim/survival/operator/settings.h"
 #include "tests/sim/survival/user_files.h"
 
 namespace cairn::survival {
 
+// The free space with which a chunkserver certainly gets new chunks: the manual's 4 MiB, and some for the next writes.
+inline constexpr uint64_t kSpaceForWriters = 5 * kMiB;
+
 struct Scene {
-  Scene(uint64_t seed, const WorkloadOptions& options);
+  Scene(uint64_t seed, const WorkloadOptions& options, const OperatorSettings& settings);
 
   Simulator& simulator() { return cluster.simulator(); }
   bool ok() const { return result.failure.empty(); }
@@ -42,8 +46,13 @@ struct Scene {
   // The files that could be read after this loss. Each has one chunk.
   std::set<InodeId> files_that_survive(const Loss& loss);
 
-  // Whether enough chunkservers take new copies.
-  bool can_write();
+  // The chunkservers that run, have this much free space, and are neither drained nor in maintenance. The maintenance
+  // of the `excused` ones does not count.
+  Numbers takers(uint64_t free_bytes = kSpaceForWriters, const Numbers& excused = {});
+  // The chunkservers that a write to the file needs, or a new file in the directory. Needs a leader.
+  size_t min_copies_of(InodeId inode);
+  // The directories and files for which so many takers are enough. The files must survive the loss. Needs a leader.
+  std::set<InodeId> writable_with(size_t takers, const Loss& loss = {});
 
   // Makes one attempt, so that the answer is about this moment. Runs the simulation.
   template <class Request>
@@ -51,17 +60,7 @@ struct Scene {
     if (!cluster.leading_master()) return Error(ErrorCode::kNotLeader);
     return administrator.run(ask(std::move(request)));
   }
-
-  const WorkloadOptions& options;
-  RunResult result;
-  const std::unique_ptr<Random> random;
-  Layout layout;
-  SimCluster cluster;
-  Chunkservers servers;
-  ColdUser administrator;
-  UserFiles files;
-
- private:
+  // The same as a task, for the administrator's machine.
   template <class Request>
   Task<Result<typename Method<Request>::Reply>> ask(Request request) {
     SimNode& node = administrator.node();
@@ -72,6 +71,16 @@ struct Scene {
     if (!answer) co_return answer.error();
     co_return std::move(answer->reply);
   }
+
+  const WorkloadOptions& options;
+  const OperatorSettings settings;
+  RunResult result;
+  const std::unique_ptr<Random> random;
+  Layout layout;
+  SimCluster cluster;
+  Chunkservers servers;
+  ColdUser administrator;
+  UserFiles files;
 };
 
 }  // namespace cairn::survival

@@ -5,6 +5,7 @@
 
 #include "tests/sim/survival/claims.h"
 #include "tests/sim/survival/history.h"
+#include "tests/sim/survival/operator/operator.h"
 #include "tests/support/check_machine.h"
 
 namespace cairn::survival {
@@ -25,7 +26,9 @@ void begin(Scene& scene) {
   const Result<void> prepared = scene.files.prepare();
   if (!prepared) return scene.fail("creating the directories: " + prepared.error().message());
   for (uint64_t left = 1 + scene.random->below(6); left > 0; --left) {
-    if (!scene.tell(scene.files.create())) scene.fail("the first files cannot be written");
+    const InodeId directory = scene.any_of(scene.files.directories());
+    if (scene.min_copies_of(directory) > scene.servers.all().size()) continue;
+    if (!scene.tell(scene.files.create(directory))) scene.fail("the first files cannot be written");
   }
 }
 
@@ -57,17 +60,22 @@ void end(Scene& scene, Claims& claims, History& history) {
   if (!errors.empty()) scene.fail("fsck: " + errors);
 }
 
-}  // namespace
-
-RunResult run_survival_seed(uint64_t seed, const WorkloadOptions& options) {
-  Scene scene(seed, options);
+RunResult run_scene(uint64_t seed, const WorkloadOptions& options, const OperatorSettings& settings) {
+  Scene scene(seed, options, settings);
   Claims claims(scene);
   History history(scene, claims);
+  Operator the_operator(scene, history);
   const TimePoint began = scene.simulator().now();
   begin(scene);
   history.pass(scene.some(std::chrono::seconds(5)));
-  for (uint32_t left = options.operations / kOperationsPerStep; left > 0 && scene.ok(); --left)
-    history.step();
+  for (uint32_t left = options.operations / kOperationsPerStep; left > 0 && scene.ok(); --left) {
+    if (scene.settings.has_operator && scene.random->chance(1, 2)) {
+      the_operator.step();
+    } else {
+      history.step();
+    }
+  }
+  if (scene.ok() && scene.settings.has_operator) the_operator.undo_all();
   if (scene.ok()) end(scene, claims, history);
   if (!scene.cluster.fatal().empty()) scene.fail(scene.cluster.fatal());
   scene.result.masters = scene.cluster.masters();
@@ -75,6 +83,16 @@ RunResult run_survival_seed(uint64_t seed, const WorkloadOptions& options) {
   scene.result.events = scene.simulator().events();
   scene.result.simulated = scene.simulator().now() - began;
   return scene.result;
+}
+
+}  // namespace
+
+RunResult run_survival_seed(uint64_t seed, const WorkloadOptions& options) {
+  return run_scene(seed, options, {});
+}
+
+RunResult run_operator_seed(uint64_t seed, const WorkloadOptions& options) {
+  return run_scene(seed, options, draw_operator_settings(seed));
 }
 
 }  // namespace cairn::survival

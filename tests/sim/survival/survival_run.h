@@ -8,5 +8,7 @@ namespace cairn::survival {
 
 // Of the options, it uses `masters`, `operations`, `story` and `events`.
 RunResult run_survival_seed(uint64_t seed, const WorkloadOptions& options);
+// The same, but half of the steps belong to an operator (operator/operator.h).
+RunResult run_operator_seed(uint64_t seed, const WorkloadOptions& options);
 
 }  // namespace cairn::survival

@@ -15,6 +15,7 @@ namespace {
 constexpr size_t kWriter = 0, kReader = 1;
 constexpr size_t kDirectories = 4;
 constexpr size_t kFileBytesMin = 3 * kBlockSizeBytes + 1;  // so that no data part is empty
+constexpr size_t kRandomBytesMax = 4 * kBlockSizeBytes + 1;  // longer data repeats, which is faster
 constexpr Duration kCallLimit = std::chrono::seconds(200);
 
 Task<Result<void>> close(FileSystem& fs, UserFile& file) {
@@ -42,18 +43,20 @@ Task<Result<void>> compare_content(FileSystem& fs, UserFile file) {
 }
 
 std::string text_of_goal(const SetGoalOp& op) {
-  return fmt::format("goal {} '{}', cold {} '{}'", op.goal.copies(), op.label, name_of_cold_goal(op.cold_goal),
-                     op.cold_label);
+  return fmt::format("goal {} '{}', min_copies {}, cold {} '{}'", op.goal.copies(), op.label, op.min_copies,
+                     name_of_cold_goal(op.cold_goal), op.cold_label);
 }
 
 }  // namespace
 
-UserFiles::UserFiles(SimCluster& cluster, ColdUser& administrator, Random& random, uint8_t copies_min, bool uses_label)
+UserFiles::UserFiles(SimCluster& cluster, ColdUser& administrator, Random& random, uint8_t copies_min, bool uses_label,
+                     const OperatorSettings& settings)
     : cluster_(cluster),
       administrator_(administrator),
       random_(random),
       copies_min_(copies_min),
-      uses_label_(uses_label) {}
+      uses_label_(uses_label),
+      settings_(settings) {}
 
 template <class T>
 Result<T> UserFiles::on_writer(std::function<Task<Result<T>>(FileSystem&)> call) {
@@ -66,6 +69,8 @@ SetGoalOp UserFiles::draw_goal(InodeId inode) {
   const auto copies = [this] { return Goal(static_cast<uint8_t>(copies_min_ + random_.below(5 - copies_min_))); };
   const auto label = [this] { return uses_label_ && random_.chance(1, 3) ? kLabel : ""; };
   SetGoalOp op{.inode = inode, .goal = copies(), .min_copies = 2, .label = label(), .sets_cold = true};
+  if (settings_.has_operator) op.min_copies = static_cast<uint8_t>(1 + random_.below(settings_.min_copies_max));
+  highest_min_copies_ = std::max<size_t>(highest_min_copies_, std::min(op.min_copies, op.goal.copies()));
   if (random_.chance(1, 2)) return op;
   op.cold_goal = random_.chance(4, 5) ? Goal(kFourPlusTwo.number) : copies();
   op.cold_label = label();
@@ -85,18 +90,19 @@ Result<void> UserFiles::prepare() {
     const Result<void> set = administrator_.set_goal(draw_goal(directories_.emplace_back(made->attributes.inode)));
     if (!set) return set;
   }
-  return {};
+  if (!settings_.has_operator) return {};
+  return administrator_.set_goal(draw_goal(directories_.emplace_back(kRootInode)));
 }
 
-Result<std::string> UserFiles::create() {
-  UserFile file{.name = fmt::format("f{}", next_name_++), .directory = directories_[random_.below(kDirectories)]};
+Result<std::string> UserFiles::create(InodeId directory, size_t bytes) {
+  UserFile file{.name = fmt::format("f{}", next_name_++), .directory = directory};
   const Result<Entry> made =
       on_writer<Entry>([&](FileSystem& fs) { return fs.create(file.directory, file.name, 0644, {}); });
   if (!made) return made.error().in("creating " + file.name);
   file.inode = made->attributes.inode;
   file.handle = cluster_.file_system(kWriter)->opened_by_create(file.inode, {.write = true}).value();
   files_.push_back(file);
-  return write(file.inode, 0, kFileBytesMin + random_.below(kBlockSizeBytes));
+  return write(file.inode, 0, bytes != 0 ? bytes : kFileBytesMin + random_.below(kBlockSizeBytes));
 }
 
 Result<std::string> UserFiles::write(InodeId inode) {
@@ -106,10 +112,12 @@ Result<std::string> UserFiles::write(InodeId inode) {
 
 Result<std::string> UserFiles::write(InodeId inode, size_t offset, size_t size) {
   const auto file = std::ranges::find(files_, inode, &UserFile::inode);
-  std::string data(size, 0);
+  std::string data(std::min(size, kRandomBytesMax), 0);
   std::ranges::generate(data, [this] { return static_cast<char>(random_.next_u64()); });
+  while (data.size() < size)
+    data += data.substr(0, size - data.size());
   const bool stays_open = random_.chance(1, 5);
-  const std::string doing = fmt::format("writing {} (inode {})", file->name, inode.value);
+  const std::string doing = fmt::format("writing {} (inode {} in {})", file->name, inode.value, file->directory.value);
   const Result<void> done =
       on_writer<void>([&](FileSystem& fs) { return write_and_sync(fs, *file, offset, data, stays_open); });
   if (!done) {
@@ -139,13 +147,29 @@ Result<std::string> UserFiles::take_snapshot() {
       on_writer<MutationReply>([&](FileSystem& fs) { return change_trees(fs, top_, SnapshotOp{.name = name}); });
   if (!made) return made.error().in("taking a snapshot");
   for (const UserFile& file : std::vector(files_)) {
-    if (file.in_snapshot) continue;
+    if (file.in_snapshot || file.directory == kRootInode) continue;
     const auto number = std::ranges::find(directories_, file.directory) - directories_.begin();
     const std::string path = fmt::format(".snapshots/{}/{}/{}", name, number, file.name);
     const InodeId inode = on_writer<InodeId>([&](FileSystem& fs) { return find_path(fs, top_, path); }).value();
     files_.push_back({.name = path, .inode = inode, .content = file.content, .in_snapshot = true});
   }
   return "snapshot " + name;
+}
+
+Result<std::string> UserFiles::remove(InodeId inode) {
+  const auto found = std::ranges::find(files_, inode, &UserFile::inode);
+  UserFile file = std::move(*found);
+  files_.erase(found);
+  if (file.handle != 0) (void)on_writer<void>([&](FileSystem& fs) { return close(fs, file); });
+  const Result<void> deleted = on_writer<void>([&](FileSystem& fs) { return fs.unlink(file.directory, file.name); });
+  if (!deleted) return deleted.error().in("deleting " + file.name);
+  return "deleting " + file.name;
+}
+
+Result<uint64_t> UserFiles::free_bytes(InodeId directory) {
+  const Result<StatFsReply> space = on_writer<StatFsReply>([&](FileSystem& fs) { return fs.stat_fs(directory); });
+  if (!space) return space.error();
+  return space->free_bytes;
 }
 
 Result<void> UserFiles::read(const std::set<InodeId>& inodes) {
