@@ -44,7 +44,6 @@ cairn_library(master_chunks
     servers/server_connections.cc
     servers/server_table.cc
     space/shared_filesystems.cc
-    space/space_need.cc
     survival/survival_watch.cc
     writing/decodings.cc
     writing/failed_replicas.cc

@@ -51,8 +51,6 @@ struct ChunkOptions {
 };
 
 inline constexpr uint32_t kListedAtOnce = 1024;  // records per page of a long list
-// The expected size of a new chunk. Servers with less free space get no new chunks.
-inline constexpr uint64_t kLeastRoomBytes = 4 * kMiB;
 
 inline bool is_current_on(const ChunkRecord& chunk, ServerId server) {
   const ReplicaRecord* replica = chunk.replica_on(server);

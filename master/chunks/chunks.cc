@@ -215,11 +215,12 @@ Task<void> Chunks::wait_for_servers() {
 Task<std::pair<uint64_t, uint64_t>> Chunks::space(Goal goal, uint8_t min_copies) {
   co_await wait_for_servers();
   ChunkRoom& room = parts_->room;
-  const size_t needed = std::clamp<uint8_t>(room.least_copies(min_copies), 1, std::max<uint8_t>(goal.copies(), 1));
+  const uint8_t needed = std::clamp<uint8_t>(room.least_copies(min_copies), 1, std::max<uint8_t>(goal.copies(), 1));
   const auto is_silent = [&room](ServerId id) { return !room.servers.alive(id) && !room.servers.gone(id); };
   const TimePoint until = room.now() + std::chrono::milliseconds(room.options.server_gone_ms);
   const auto lacks_servers = [&] {
-    return room.servers.alive_count() < needed || find_space(room.servers, {.servers = needed}) == SpaceFound::kAway;
+    return room.servers.alive_count() < needed ||
+           can_write(room.servers.view(), whole_chunk(needed)).when == Writable::kAfterReturn;
   };
   while (room.now() < until && std::ranges::any_of(room.servers.ids(), is_silent) && lacks_servers())
     (void)co_await room.work.wait_until(room.clock(), room.now() + kSilencePause);

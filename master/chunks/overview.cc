@@ -1,6 +1,7 @@
 #include "master/chunks/overview.h"
 
 #include <algorithm>
+#include <fmt/format.h>
 #include <iterator>
 
 #include "common/proto/warnings.h"
@@ -27,6 +28,19 @@ void add_removed_servers(const Machine& machine, std::vector<Warning>& warnings)
         WarningCode::kChunksUnderGoal,
         "the masters are still counting the chunks that had a copy on the removed chunkserver " + to_string(id)));
   }
+}
+
+Warning why_unwritable(const Writability& found, size_t alive, uint8_t min_copies) {
+  if (alive < min_copies)
+    return make_warning(WarningCode::kCannotWrite,
+                        fmt::format("new data cannot be written: {} chunkservers are needed", min_copies));
+  const bool full = found.with_room < min_copies;
+  return make_warning(
+      WarningCode::kCannotWrite,
+      fmt::format("NEW DATA CANNOT BE WRITTEN: {} chunkservers {}, {} are needed",
+                  full ? found.with_room : found.takers.size(), full ? "have free space" : "accept new chunks",
+                  min_copies),
+      full ? "add chunkservers or disks, or delete files" : "end a drain or a maintenance, or add chunkservers");
 }
 }  // namespace
 
@@ -151,10 +165,9 @@ void Overview::add_unnamed_places(std::vector<Warning>& warnings) const {
 }
 
 uint8_t Overview::needed_for_writing() const {
-  const ClusterRecord cluster = room_.core.machine().cluster();
   if (const Result<Attributes> root = room_.core.machine().get_attributes(kRootInode, ReadMode::kMemoryOnly))
     root_min_copies_ = root->min_copies;
-  return room_.least_copies(std::min({cluster.default_goal.copies(), cluster.default_min_copies, root_min_copies_}));
+  return room_.least_copies(root_min_copies_.value_or(room_.core.machine().cluster().default_min_copies));
 }
 
 void Overview::add_down_servers(std::vector<Warning>& out) const {
@@ -200,18 +213,25 @@ void Overview::add_obstacles_to_writing(std::vector<Warning>& out) const {
   }
   const ClusterRecord cluster = room_.core.machine().cluster();
   const size_t alive = room_.servers.alive_count();
-  if (alive < cluster.default_goal.servers_needed()) {
+  const Goal goal = cluster.default_goal;
+  if (alive < goal.servers_needed()) {
     out.push_back(make_warning(WarningCode::kTooFewChunkservers,
-                               "goal " + std::to_string(cluster.default_goal.copies()) + " but only " +
-                                   std::to_string(alive) + " chunkservers are alive"));
+                               fmt::format("goal {} but only {} chunkservers are alive", goal.copies(), alive)));
   }
   const uint8_t min_copies = needed_for_writing();
-  if (alive < min_copies) {
-    out.push_back(make_warning(WarningCode::kCannotWrite, "new data cannot be written: " + std::to_string(min_copies) +
-                                                              " chunkservers are needed"));
-  } else if (alive == min_copies) {
+  const ClusterView view = room_.servers.view();
+  const Writability found = can_write(view, whole_chunk(min_copies));
+  if (!found) out.push_back(why_unwritable(found, alive, min_copies));
+  // An administrator who drains a server, announces its maintenance or raises min_copies has chosen to do without it.
+  if (found && found.with_room == std::min(min_copies, cluster.default_min_copies)) {
     out.push_back(
         make_warning(WarningCode::kNoSpareChunkserver, "if one more chunkserver fails, new data cannot be written"));
+  }
+  if (found && alive >= goal.servers_needed() && found.with_room < goal.servers_needed()) {
+    out.push_back(
+        make_warning(WarningCode::kNoSpaceForGoal,
+                     fmt::format("new files get fewer copies than their goal {}: only {} chunkservers have free space",
+                                 goal.copies(), found.with_room)));
   }
   // No record lists the directories that need more copies than the root, so only their writers reveal them.
   if (const uint8_t unmet = new_chunks_.unmet_min_copies(); unmet > min_copies) {
@@ -285,18 +305,16 @@ Overview::Space Overview::compute_space(Goal goal, uint8_t min_copies) const {
   const uint8_t label = goal.label();
   const uint8_t least = room_.least_copies(min_copies);
   const ClusterView view = room_.servers.view();
-  auto gets_chunks = [](const ServerView& server) {
-    return server.takes_chunks() && server.free_bytes >= kLeastRoomBytes;
-  };
-  auto gets_first = [&](const ServerView& server) { return gets_chunks(server) && server.has_label(label); };
-  const bool by_label = std::ranges::count_if(view.servers(), gets_first) >= goal.servers_needed();
+  const std::vector<const ServerView*> takers = can_write(view, short_chunk(least)).takers;
+  const auto has_label = [label](const ServerView* server) { return server->has_label(label); };
+  const bool by_label = std::ranges::count_if(takers, has_label) >= goal.servers_needed();
   std::vector<ServerId> servers;
   std::vector<uint64_t> total, room;
   for (const ServerView& server : view.servers()) {
     if (!server.is_alive() || (by_label && !server.has_label(label))) continue;
     servers.push_back(server.server);
     total.push_back(server.total_bytes);
-    room.push_back(gets_chunks(server) ? server.free_bytes : 0);
+    room.push_back(std::ranges::binary_search(takers, &server) ? server.free_bytes : 0);
   }
   const uint32_t there = std::min<uint32_t>(least, static_cast<uint32_t>(total.size()));
   const uint64_t free =

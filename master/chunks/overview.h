@@ -48,8 +48,6 @@ class Overview {
   // As if the servers `without` were down.
   Survival survival(std::span<const ServerId> without = {}) const { return survival_.judge(without).survival; }
   std::vector<Warning> warnings() const;
-  // The number of chunkservers that a new chunk with the default goal needs.
-  uint8_t needed_for_writing() const;
   // The capacity for files of this goal (total), and how much of it can still be written (free). With a label: on the
   // servers that have it, and once they are full on all. The total grows by what cold goals save.
   std::pair<uint64_t, uint64_t> space(Goal goal, uint8_t min_copies) const;
@@ -68,6 +66,8 @@ class Overview {
   };
 
   Space compute_space(Goal goal, uint8_t min_copies) const;
+  // The number of chunkservers that a new file in the root directory needs.
+  uint8_t needed_for_writing() const;
   bool lacks_copies_of_predecessor(ServerId server) const;
   bool is_replacing(ServerId server) const;
   void add_down_servers(std::vector<Warning>& out) const;
@@ -88,7 +88,7 @@ class Overview {
   // When each server last lacked the copies of a predecessor. No value: it has none, or has replaced it.
   mutable std::map<ServerId, std::optional<TimePoint>> lacked_;
   mutable std::map<std::pair<uint8_t, uint8_t>, Space> spaces_;  // by goal and min_copies
-  mutable uint8_t root_min_copies_ = kMaxGoal;                   // when the root directory was last found in memory
+  mutable std::optional<uint8_t> root_min_copies_;               // when the root directory was last found in memory
 };
 
 }  // namespace cairn

@@ -10,6 +10,13 @@
 namespace cairn {
 namespace {
 
+constexpr uint64_t kCloneRoomBytes = 128 * kKiB;  // a clone shares all blocks except the few in the index
+
+bool is_enough(const ServerView& server, uint64_t free_bytes, const ChooseRequest& request) {
+  return std::min(free_bytes, request.on_one_disk ? server.disk_free_bytes : free_bytes) >= request.room_bytes &&
+         free_bytes / kMiB * 100 >= server.total_bytes / kMiB * request.free_percent;
+}
+
 // Index of a random candidate, weighted by free space. Counts in MiB, so that the sum of all servers fits.
 size_t draw(const std::vector<Choice*>& candidates, Random& random) {
   uint64_t total = 0;
@@ -41,8 +48,28 @@ void stands_beside(Choice& choice, const ServerView& other) {
 }  // namespace
 
 bool has_room(const ServerView& server, const ChooseRequest& request) {
-  return server.room_bytes() >= request.room_bytes &&
-         server.room_bytes() / kMiB * 100 >= server.total_bytes / kMiB * request.free_percent;
+  return is_enough(server, server.room_bytes(), request);
+}
+
+Writability can_write(const ClusterView& view, const ChooseRequest& request, std::span<const ServerId> holders) {
+  Writability found;
+  found.takers.reserve(view.servers().size());
+  size_t in_layout = 0;
+  for (const ServerView& server : view.servers()) {
+    if (contains(request.members, server.server) || contains(request.excluded, server.server)) continue;
+    const bool holds = contains(holders, server.server);
+    const bool accepts = holds ? server.is_alive() : server.takes_chunks();
+    const bool has_space = holds ? std::min(server.free_bytes, server.disk_free_bytes) >= kCloneRoomBytes
+                                 : is_enough(server, server.free_bytes, request);
+    const bool unknown = !server.is_alive() && server.total_bytes == 0;  // it has not reported to this leader
+    if (accepts && has_space) found.takers.push_back(&server);
+    found.accepting += accepts;
+    found.with_room += has_space && server.is_alive();
+    in_layout += (has_space || unknown) && (holds ? server.health != ServerHealth::kDead : server.is_in_layout());
+  }
+  if (in_layout >= request.count_min) found.when = Writable::kAfterReturn;
+  if (found.takers.size() >= request.count_min) found.when = Writable::kNow;
+  return found;
 }
 
 Choice beside(const ServerView& server, std::span<const ServerView* const> others, uint8_t label) {
@@ -58,15 +85,13 @@ Objection objection_to(const ServerView& server, std::span<const ServerView* con
 
 Result<std::vector<Choice>> choose(const ClusterView& view, const ChooseRequest& request, uint64_t seed) {
   CHECK(request.count_min <= request.count);
-  std::vector<Choice> candidates;  // with enough free space, ordered by id
-  size_t there = 0;
-  for (const ServerView& server : view.servers()) {
-    if (!server.takes_chunks()) continue;
-    if (contains(request.members, server.server) || contains(request.excluded, server.server)) continue;
-    ++there;
-    if (has_room(server, request)) candidates.push_back(alone(server, request.label));
+  const Writability found = can_write(view, request);
+  if (found.accepting < request.count_min) return ErrorCode::kTooFewReplicas;
+  std::vector<Choice> candidates;  // takers whose space is not promised yet
+  candidates.reserve(found.takers.size());
+  for (const ServerView* server : found.takers) {
+    if (has_room(*server, request)) candidates.push_back(alone(*server, request.label));
   }
-  if (there < request.count_min) return ErrorCode::kTooFewReplicas;
   if (candidates.size() < request.count_min) return ErrorCode::kNoSpace;
   for (ServerId member : request.members) {
     const ServerView* server = view.find(member);

@@ -1,4 +1,5 @@
-// Chooses servers for a new chunk or for another copy. Pure: the same view, request and seed give the same answer.
+// Judges whether a new chunk or another copy can be written, and chooses its servers. Pure: the same view, request and
+// seed give the same answer.
 #pragma once
 
 #include <compare>
@@ -22,8 +23,36 @@ struct ChooseRequest {
   uint64_t room_bytes = kChunkSizeBytes;  // servers with less free space count as full
   uint32_t free_percent = 0;              // and with a smaller free share (for copies that are not urgent)
   uint8_t label = 0;                      // of the preferred servers; 0: any
+  bool on_one_disk = false;               // room_bytes must be free on one disk, not only in sum
 };
 bool has_room(const ServerView& server, const ChooseRequest& request);
+
+inline constexpr uint64_t kLeastRoomBytes = 4 * kMiB;  // the expected size of a new chunk
+// Writers try whole_chunk() first, and every promise that new data can be written rests on it. Most files are smaller,
+// so their last resort is short_chunk().
+inline ChooseRequest whole_chunk(uint32_t min_copies) {
+  return {.count = std::max(min_copies, 1U), .count_min = std::max(min_copies, 1U), .on_one_disk = true};
+}
+inline ChooseRequest short_chunk(uint32_t min_copies) {
+  return {.count = std::max(min_copies, 1U), .count_min = std::max(min_copies, 1U), .room_bytes = kLeastRoomBytes};
+}
+
+enum class Writable : uint8_t {
+  kNow,
+  kAfterReturn,  // of servers that are in maintenance, or down but not out
+  kNo,
+};
+struct Writability {
+  Writable when = Writable::kNo;
+  std::vector<const ServerView*> takers;  // are alive, accept chunks and have the space; in the view's order
+  uint32_t accepting = 0;                 // the takers, and those that only lack the space
+  uint32_t with_room = 0;                 // the takers, and those that are only drained or in maintenance
+
+  explicit operator bool() const { return when == Writable::kNow; }
+};
+// The one judge of whether `count_min` servers can take the data (docs/decisions/064-one-judge.md). Promised space,
+// which is an estimate, counts as free. `holders` have the data already: they need almost no space, and may be drained.
+Writability can_write(const ClusterView& view, const ChooseRequest& request, std::span<const ServerId> holders = {});
 
 // Reasons against a server, given the servers that have the other copies. The first one weighs most.
 struct Objection {
@@ -45,7 +74,7 @@ struct Choice {
 };
 Choice beside(const ServerView& server, std::span<const ServerView* const> others, uint8_t label);
 
-// Chooses up to `count` distinct servers that are alive and accept chunks. Each is the best one, given those before it;
+// Chooses up to `count` of the takers that can_write() finds. Each is the best one, given those before it;
 // among equals the choice is random, weighted by free space. Slow servers come last.
 // - kTooFewReplicas: fewer than count_min servers are available, whatever their free space.
 // - kNoSpace: enough servers are available, but too few of them have free space.

@@ -10,6 +10,7 @@
 #include "common/base/units.h"
 #include "common/proto/disk_state.h"
 #include "common/proto/warnings.h"
+#include "master/chunks/servers/server_table.h"
 
 namespace cairn {
 
@@ -112,12 +113,10 @@ void add_failing(std::vector<Warning>& out, const ServerStatus& server) {
 
 }  // namespace
 
-std::vector<Warning> disk_warnings(const std::vector<ServerStatus>& servers, Goal goal, uint32_t min_copies) {
+std::vector<Warning> disk_warnings(const std::vector<ServerStatus>& servers) {
   std::vector<Warning> out;
   std::vector<const ServerStatus*> full, nearly;
   size_t alive = 0;
-  size_t with_room = 0;
-  size_t takers = 0;  // with room, and neither drained nor in maintenance
   for (const ServerStatus& server : servers) {
     const SpaceReport& space = server.space;
     for (const std::string& failure : space.failures)
@@ -132,33 +131,15 @@ std::vector<Warning> disk_warnings(const std::vector<ServerStatus>& servers, Goa
     const bool has_disks = space.total_bytes > 0;
     if (!server.alive || (!has_disks && space.stores_failed == 0 && space.disks.empty())) continue;  // no report yet
     ++alive;
-    if (space.free_bytes < kChunkSizeBytes) {
+    if (free_on_one_disk(space) < kChunkSizeBytes) {
       if (has_disks) full.push_back(&server);
-      continue;
+    } else if (space.free_bytes < space.total_bytes / 10) {
+      nearly.push_back(&server);
     }
-    if (space.free_bytes < space.total_bytes / 10) nearly.push_back(&server);
-    ++with_room;
-    if (!server.draining && server.maintenance_ms == 0) ++takers;
   }
   add_shared(out, servers);
   add_full(out, full, alive);
   add_nearly_full(out, nearly, alive);
-  if (alive >= min_copies && with_room < min_copies) {
-    out.push_back(make_warning(WarningCode::kCannotWrite,
-                               fmt::format("NEW DATA CANNOT BE WRITTEN: {} chunkservers have free space, {} are needed",
-                                           with_room, min_copies),
-                               "add chunkservers or disks, or delete files"));
-  } else if (alive >= min_copies && takers < min_copies) {
-    out.push_back(make_warning(
-        WarningCode::kCannotWrite,
-        fmt::format("NEW DATA CANNOT BE WRITTEN: {} chunkservers accept new chunks, {} are needed", takers, min_copies),
-        "end a drain or a maintenance, or add chunkservers"));
-  } else if (alive >= goal.servers_needed() && with_room < goal.servers_needed()) {
-    out.push_back(
-        make_warning(WarningCode::kNoSpaceForGoal,
-                     fmt::format("new files get fewer copies than their goal {}: only {} chunkservers have free space",
-                                 goal.copies(), with_room)));
-  }
   return out;
 }
 

@@ -10,9 +10,8 @@
 namespace cairn {
 
 // Lists failed and failing data directories, those of one chunkserver that share a physical disk, and chunkservers that
-// are full (no space for another chunk) or nearly so (less than a tenth is free). Also warns if new data can no longer
-// be written with `min_copies` or `goal` copies. Ignores chunkservers that are down, because there are other warnings
-// for them. `servers` must include their disks.
-std::vector<Warning> disk_warnings(const std::vector<ServerStatus>& servers, Goal goal, uint32_t min_copies);
+// are full (no space for another chunk) or nearly so (less than a tenth is free). Ignores chunkservers that are down,
+// because there are other warnings for them. `servers` must include their disks.
+std::vector<Warning> disk_warnings(const std::vector<ServerStatus>& servers);
 
 }  // namespace cairn

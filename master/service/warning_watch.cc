@@ -52,11 +52,9 @@ Task<std::vector<MirrorStatus>> WarningWatch::read_trees() {
 }
 
 std::vector<Warning> WarningWatch::warnings() const {
-  const ClusterRecord cluster = core_.machine().cluster();
   std::vector<Warning> all = overview_.warnings();
   std::ranges::move(rate_warnings(core_.machine(), sessions_), std::back_inserter(all));
-  std::ranges::move(disk_warnings(overview_.servers_with_disks(), cluster.default_goal, overview_.needed_for_writing()),
-                    std::back_inserter(all));
+  std::ranges::move(disk_warnings(overview_.servers_with_disks()), std::back_inserter(all));
   std::ranges::copy(of_trees_, std::back_inserter(all));  // advice to delete snapshots follows that to add disks
   if (core_.machine().counters().inodes + core_.machine().promised_inodes() >= inodes_max_) {
     all.push_back(make_warning(

@@ -18,13 +18,10 @@ constexpr size_t kNamedMax = 10;
 constexpr uint64_t kInodePages = uint64_t{1} << 63;
 
 struct Servers {
-  ClusterView view;
+  ClusterView before;                 // alive: all that may serve mounts now
+  ClusterView after;                  // alive: only those that certainly do so after the stop
   std::vector<ServerId> stopping;     // without those that are down already
-  std::vector<ServerId> up;           // records may still name a server that was removed
-  std::vector<ServerId> missing;      // their copies do not count: they are down, unconfirmed, or still reporting
   std::vector<ServerId> unconfirmed;  // their heartbeats are recent, but they have not answered as a sound server does
-  std::vector<ServerId> takers;       // new copies can go there when the others have stopped
-  uint32_t takers_now = 0;
 };
 
 // What each server has answered since the question was asked.
@@ -55,35 +52,35 @@ Task<StopAnswers> ask_all_to_confirm(ChunkRoom* room, std::vector<ServerId> stop
   co_return answers;
 }
 
-// A server that is to stop counts as serving its copies unless it is certainly down. Any other one counts only if it
-// has confirmed that, and the records show what it has.
-Servers servers_without(const ServerTable& table, const std::vector<ServerId>& stopping, const StopAnswers& answers) {
-  Servers servers{.view = table.view()};
-  for (ServerId id : table.ids()) {
+// A server that is to stop counts as serving unless it is certainly down. Any other one stays only if it has confirmed
+// that, and the records show what it has.
+Servers servers_without(const ServerTable& table, const std::vector<ServerId>& asked, const StopAnswers& answers) {
+  std::vector<ServerView> before = table.view().servers(), after = before;
+  std::vector<ServerId> stopping, unconfirmed;
+  for (size_t i = 0; i < before.size(); ++i) {
+    const ServerId id = before[i].server;
     const LiveServer& server = *table.find(id);
     const auto answer = answers.find(id);
     const bool answered = answer != answers.end() && answer->second;
-    const bool takes = table.takes(id, ChooseRequest{}.room_bytes);
-    if (takes) ++servers.takers_now;
-    if (contains(stopping, id)) {
-      const bool may_serve_mounts = server.unreachable && table.sends_heartbeats(server);
-      const bool down = !may_serve_mounts && answer != answers.end() && !answered &&
-                        (table.gone(id) || answer->second.code() == ErrorCode::kUnavailable);
-      (down ? servers.missing : servers.up).push_back(id);
-      if (!down) servers.stopping.push_back(id);
-      // It may not have registered with a new leader yet. Its maintenance is a part of the stop.
-      const bool only_announced =
-          table.in_maintenance(server) && !server.draining && server.space.free_bytes >= ChooseRequest{}.room_bytes;
-      if (!down && (!table.alive(id) || only_announced)) ++servers.takers_now;
-      continue;
-    }
+    const bool stops = contains(asked, id);
     const bool confirmed = answered && !answer->second->doubtful && answer->second->incarnation == server.incarnation;
-    if (table.alive(id) && !confirmed) name(servers.unconfirmed, id);
-    const bool counts = confirmed && table.answers(id) && server.reported;
-    (counts ? servers.up : servers.missing).push_back(id);
-    if (counts && takes) servers.takers.push_back(id);
+    if (!stops && table.alive(id) && !confirmed) name(unconfirmed, id);
+    if (stops || !confirmed || !table.copies_count(id)) after[i].health = ServerHealth::kSilent;
+    const bool may_serve_mounts = server.unreachable && table.sends_heartbeats(server);
+    const bool down = !may_serve_mounts && answer != answers.end() && !answered &&
+                      (table.gone(id) || answer->second.code() == ErrorCode::kUnavailable);
+    if (!stops || down) continue;
+    stopping.push_back(id);
+    // It may not have registered with a new leader yet. Its maintenance is a part of the stop.
+    if (!table.alive(id)) before[i].free_bytes = before[i].disk_free_bytes = kChunkSizeBytes;
+    before[i].health = ServerHealth::kAlive;
+    before[i].accepts_chunks = !server.draining;
   }
-  return servers;
+  return {ClusterView(std::move(before)), ClusterView(std::move(after)), std::move(stopping), std::move(unconfirmed)};
+}
+
+uint32_t takers_in(const ClusterView& view, const ChooseRequest& need = whole_chunk(1)) {
+  return static_cast<uint32_t>(can_write(view, need).takers.size());
 }
 
 // Repair may drop surplus copies before the stop. In the worst case, these are on servers that stay.
@@ -102,7 +99,8 @@ std::vector<ServerId> may_be_dropped(const ChunkRecord& chunk, const auto& is_up
 void judge(const Machine& machine, const ChunkEntry& entry, const Servers& servers, const CheckStopRequest& asked,
            CheckStopReply& reply) {
   const ChunkRecord& chunk = entry.chunk;
-  auto is_up = [&](ServerId id) { return std::ranges::binary_search(servers.up, id); };
+  const auto stays = [&](ServerId id) { return servers.after.is_alive(id); };
+  const auto is_up = [&](ServerId id) { return stays(id) || contains(servers.stopping, id); };
   const auto is_asked = [&](const ReplicaRecord& replica) {
     return (replica.state == ReplicaState::kCurrent || replica.state == ReplicaState::kBad) &&
            contains(asked.servers, replica.server);
@@ -115,17 +113,17 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
   };
   if (std::ranges::none_of(chunk.pieces(), stops)) return;
   if (std::ranges::find_if(chunk.pieces(), is_asked)->server != asked.server) return;
-  if (is_grant_on_drained(chunk, servers.view) && std::ranges::all_of(chunk.replicas, is_asked)) ++reply.unreadable;
+  if (is_grant_on_drained(chunk, servers.before) && std::ranges::all_of(chunk.replicas, is_asked)) ++reply.unreadable;
   if (chunk.refs == 0) return;
   ++reply.chunks;
-  const auto stays = [&](ServerId id) { return is_up(id) && !contains(servers.stopping, id); };
   const std::vector<ServerId> dropped = may_be_dropped(chunk, is_up, stays);
   const Redundancy after = chunk.redundancy([&](ServerId id) { return stays(id) && !contains(dropped, id); });
   const auto others = std::ranges::count_if(
-      servers.takers, [&](ServerId id) { return !chunk.replica_on(id) || contains(dropped, id); });
+      can_write(servers.after, whole_chunk(1)).takers,
+      [&](const ServerView* taker) { return !chunk.replica_on(taker->server) || contains(dropped, taker->server); });
   // In a full cluster a coded chunk cannot be written now, so the stop changes nothing for writers.
   const bool suits_writers = after.is_writable(static_cast<uint64_t>(others)) ||
-                             (chunk.is_coded() && after.is_readable() && !now.is_writable(servers.takers_now));
+                             (chunk.is_coded() && after.is_readable() && !now.is_writable(takers_in(servers.before)));
   // A complete chunk may lose all its spare parts: on three machines, each has two.
   const bool loses_last_spare = chunk.is_coded() && now.is_under_goal() && after.survivable_losses() == 0;
   if (suits_writers && !loses_last_spare) return;
@@ -136,7 +134,7 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
     name(reply.inodes, chunk.owner);
   }
   for (const ReplicaRecord& replica : chunk.pieces()) {
-    if (replica.state == ReplicaState::kCurrent && contains(servers.missing, replica.server))
+    if (replica.state == ReplicaState::kCurrent && servers.before.find(replica.server) && !is_up(replica.server))
       name(reply.missing, replica.server);
   }
 }
@@ -181,10 +179,12 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
   const uint8_t min_copies = std::max(room.core.machine().cluster().default_min_copies, root->attributes.min_copies);
   const StopAnswers answers = co_await ask_all_to_confirm(&room, request.servers);
   const Servers servers = servers_without(room.servers, request.servers, answers);
+  // If only full servers stop, writers must keep their last resort.
+  const ChooseRequest need = takers_in(servers.after) < takers_in(servers.before) ? whole_chunk(1) : short_chunk(1);
   CheckStopReply reply;
   reply.unconfirmed = servers.unconfirmed;
-  reply.takers_left = static_cast<uint32_t>(servers.takers.size());
-  const uint32_t takers_max = std::min<uint32_t>(room.least_copies(kMaxGoal), servers.takers_now);
+  reply.takers_left = takers_in(servers.after, need);
+  const uint32_t takers_max = std::min<uint32_t>(room.least_copies(kMaxGoal), takers_in(servers.before, need));
   reply.takers_needed = std::min<uint32_t>(min_copies, takers_max);
   const bool inodes_matter = reply.takers_needed <= reply.takers_left && reply.takers_left < takers_max &&
                              !request.servers.empty() && request.server == request.servers.back();

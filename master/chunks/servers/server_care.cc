@@ -32,21 +32,19 @@ uint64_t growth_by_draining(const ServerTable& servers, const ClusterView& view)
 // The reason why the server's chunks cannot all move to other servers; empty if they can.
 std::string what_hinders(const ServerTable& servers, ServerId leaving, Goal goal, bool has_parts) {
   const ClusterView view = servers.view();
+  const Writability others = can_write(view, {.count_min = goal.servers_needed(), .free_percent = kFreeForMoves});
   uint64_t room = 0;
-  size_t others = 0, with_room = 0;
   uint64_t used = growth_by_draining(servers, view);
   for (const ServerView& server : view.servers()) {
     if (server.draining) {
       used += server.total_bytes - std::min(server.total_bytes, server.free_bytes);
     } else if (server.takes_chunks()) {
-      ++others;
-      with_room += takes_moved_copy(server) ? 1 : 0;
       room += server.room_bytes() - std::min(server.room_bytes(), server.total_bytes / 100 * kFreeForMoves);
     }
   }
-  if (others < goal.servers_needed()) {
+  if (others.accepting < goal.servers_needed()) {
     return fmt::format("only {} other chunkservers accept chunks: files with goal {} stay on it until there are more",
-                       others, goal.copies());
+                       others.accepting, goal.copies());
   }
   if (has_parts && machines_for_parts(view, leaving) < kFourPlusTwo.machines_needed()) {
     return fmt::format(
@@ -54,20 +52,19 @@ std::string what_hinders(const ServerTable& servers, ServerId leaving, Goal goal
         kFourPlusTwo.machines_needed());
   }
   // Only an estimate: `used` includes other files on the same disks, and chunks may have lower goals.
-  if (room < used || with_room < goal.servers_needed())
+  if (room < used || !others)
     return "the other chunkservers may have too little free space: if chunks stay, add chunkservers or disks";
   return {};
 }
 
 // A maintenance outlasts the return of its server, so those of a rolling reboot can add up.
-std::string what_hinders_writers(const ServerTable& servers, uint8_t min_copies) {
-  const auto takers =
-      std::ranges::count_if(servers.ids(), [&](ServerId id) { return servers.takes(id, kLeastRoomBytes); });
-  if (takers >= min_copies) return {};
+std::string what_hinders_writers(const ClusterView& view, uint8_t min_copies) {
+  const Writability found = can_write(view, whole_chunk(min_copies));
+  if (found) return {};
   return fmt::format(
       "files with min_copies {} cannot be written now, because {} chunkservers accept new chunks; "
       "'cairn server maintenance ID 0' ends a maintenance",
-      min_copies, takers);
+      min_copies, found.takers.size());
 }
 
 std::string what_hinders_disks(const SpaceReport& space) {
@@ -143,7 +140,7 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const Survival
     reply.warning = what_hinders(room.servers, request.server, goal, has_parts);
   } else if (request.care == ServerCare::kMaintenance && request.for_ms > 0) {
     const Result<InodeRecord> root = co_await room.inode(kRootInode);
-    if (root) reply.warning = what_hinders_writers(room.servers, room.least_copies(root->attributes.min_copies));
+    if (root) reply.warning = what_hinders_writers(room.servers.view(), room.least_copies(root->attributes.min_copies));
   }
   room.marked_some.notify_all();
   co_return reply;

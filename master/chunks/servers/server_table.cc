@@ -43,6 +43,14 @@ bool uses_several_disks(const SpaceReport& space) {
 }
 }  // namespace
 
+uint64_t free_on_one_disk(const SpaceReport& space) {
+  uint64_t most = 0;
+  for (const DiskReport& disk : space.disks) {
+    if (disk.free_bytes > most && disk_state(disk) == DiskState::kOk) most = disk.free_bytes;
+  }
+  return most == 0 ? space.free_bytes : std::min(most, space.free_bytes);
+}
+
 ServerTable::ServerTable(World& world, ServerConnections& connections, Nearness& nearness, Patience patience)
     : world_(world), connections_(connections), nearness_(nearness), patience_(patience) {}
 
@@ -138,6 +146,11 @@ bool ServerTable::alive(ServerId id) const {
   return server && health(*server) == ServerHealth::kAlive;
 }
 
+bool ServerTable::copies_count(ServerId id) const {
+  const LiveServer* server = find(id);
+  return answers(id) && server->reported && !server->ask_again && !server->only_old_connection;
+}
+
 bool ServerTable::gone(ServerId id) const {
   const LiveServer* server = find(id);
   return !server || health(*server) >= ServerHealth::kGone;
@@ -231,7 +244,8 @@ ClusterView ServerTable::view() const {
                      .copying_bytes = server.copying_bytes,
                      .copies_max = copies_tolerated(server),
                      .builds_parts = server.builds_parts,
-                     .several_disks = all_tell_disks && uses_several_disks(server.space)});
+                     .several_disks = all_tell_disks && uses_several_disks(server.space),
+                     .disk_free_bytes = free_on_one_disk(server.space)});
   }
   const size_t fallen = wait_for_fallen(views);
   return ClusterView(std::move(views), fallen);
@@ -254,17 +268,15 @@ Result<std::vector<ServerId>> ServerTable::choose(const ChooseRequest& request, 
     std::optional<std::vector<ServerId>> drawn = lottery_->draw(request, seed, fits);
     if (drawn) return std::move(*drawn);
   }
-  Result<std::vector<ServerId>> chosen = choose_servers(view(), request, seed);
+  const ClusterView now = view();
+  Result<std::vector<ServerId>> chosen = choose_servers(now, request, seed);
   if (chosen && chosen->size() >= request.count) return chosen;
   // promised_bytes is an estimate, and far too high for small files: it alone must not make a server full.
-  bool again = false;
-  for (auto& [id, server] : servers_) {
-    const uint64_t free = server.space.free_bytes;
-    if (free < request.room_bytes || free >= request.room_bytes + server.promised_bytes) continue;
-    server.promised_bytes = 0;
-    again = true;
-  }
-  return again ? choose_servers(view(), request, seed) : chosen;
+  std::vector<const ServerView*> promised = can_write(now, request).takers;
+  std::erase_if(promised, [&request](const ServerView* server) { return has_room(*server, request); });
+  for (const ServerView* server : promised)
+    find(server->server)->promised_bytes = 0;
+  return promised.empty() ? chosen : choose_servers(view(), request, seed);
 }
 
 size_t ServerTable::alive_count() const {

@@ -58,6 +58,9 @@ struct LiveServer {
   RpcClient* client = nullptr;  // never null in a ServerTable
 };
 
+// A chunk must fit on one disk. Early releases report only the sum.
+uint64_t free_on_one_disk(const SpaceReport& space);
+
 // How long a server may be silent. A restarted process returns before `gone_after`, most rebooted machines before
 // `dead_after`.
 struct Patience {
@@ -96,6 +99,9 @@ class ServerTable {
   bool alive(ServerId server) const;
   // Alive, and not unreachable. These differ only while this master is cut off.
   bool answers(ServerId server) const { return alive(server) && !find(server)->unreachable; }
+  // It answers, also on new connections, and the records show what it has. Only such a server's copies count for a
+  // promise: the status, a stop, or a removal.
+  bool copies_count(ServerId server) const;
   // This master cannot call most servers. Mounts may still reach them, so heartbeats keep them alive meanwhile.
   bool cut_off() const { return cut_off_; }
   void set_cut_off(bool cut_off) { cut_off_ = cut_off; }
@@ -120,7 +126,7 @@ class ServerTable {
   std::vector<ServerId> ids() const;  // ascending
   std::vector<ServerId> alive_ids() const;
   ClusterView view() const;
-  // True if it is alive, accepts chunks, and has this much free space.
+  // Whether a server that was chosen before is still alive, accepts chunks, and has this much free space.
   bool takes(ServerId server, uint64_t room_bytes) const;
   // choose_servers() among the known servers.
   Result<std::vector<ServerId>> choose(const ChooseRequest& request, uint64_t seed);

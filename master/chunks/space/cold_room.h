@@ -3,7 +3,7 @@
 #pragma once
 
 #include "common/base/error_detail.h"
-#include "master/namespace/records.h"
+#include "master/chunks/chunk_room.h"
 
 namespace cairn {
 
@@ -18,6 +18,22 @@ inline bool lacks_room_for_copies(const Error& error) {
 // The cold goal has left fewer copies than a writer needs, although none of them is down.
 inline bool is_too_cold_to_write(const ChunkRecord& chunk, size_t usable_copies) {
   return chunk.goal_now().copies() < chunk.min_copies && usable_copies == chunk.replicas.size();
+}
+
+// For the first write to a coded, cold or shared chunk.
+inline Writable when_writable(const ServerTable& servers, const ChunkRecord& chunk) {
+  ChooseRequest request = whole_chunk(chunk.min_copies);
+  request.room_bytes = chunk.allocated_bytes + kLeastRoomBytes;
+  std::vector<ServerId> holders;
+  for (const ReplicaRecord& replica : chunk.replicas) {
+    if (replica.state == ReplicaState::kCurrent) holders.push_back(replica.server);
+  }
+  return can_write(servers.view(), request, holders).when;
+}
+
+// `not_chosen`: from choose_servers(). False while the space is only away: after kNoSpace, the writer drops its data.
+inline bool only_space_helps(const Error& not_chosen, const ServerTable& servers, const ChunkRecord& chunk) {
+  return not_chosen.code == ErrorCode::kNoSpace && when_writable(servers, chunk) != Writable::kAfterReturn;
 }
 
 }  // namespace cairn

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/rpc/room_hint.h"
+#include "master/chunks/space/cold_room.h"
 
 namespace cairn {
 
@@ -35,11 +36,11 @@ Result<std::vector<ServerId>> choose_for(const std::vector<ServerId>& avoid, Cho
 Task<Result<void>> NewChunks::place(GrantChunksOp& op) {
   const TimePoint until = room_.now() + kPlaceWait;
   for (;;) {
-    Result<void> placed = place_now(op, kChunkSizeBytes);
+    Result<void> placed = place_now(op, whole_chunk);
     if (!placed.failed_with(ErrorCode::kNoSpace)) co_return placed;
     const bool comes = room_comes(min_copies_of(op, room_.core.machine().cluster()));
     if (!comes || room_.now() >= until) {
-      placed = place_now(op, kLeastRoomBytes);  // most files are smaller than a chunk
+      placed = place_now(op, short_chunk);
       if (comes && placed.failed_with(ErrorCode::kNoSpace)) co_return room_is_being_freed();
       co_return placed;
     }
@@ -48,25 +49,24 @@ Task<Result<void>> NewChunks::place(GrantChunksOp& op) {
 }
 
 bool NewChunks::room_comes(uint8_t min_copies) {
-  return room_comes(SpaceNeed{.servers = std::max<size_t>(room_.least_copies(min_copies), 1)});
+  return room_comes(can_write(room_.servers.view(), whole_chunk(room_.least_copies(min_copies))).when);
 }
 
 Task<bool> NewChunks::room_comes_for(InodeId inode, uint64_t index) {
   auto ask = [inode, index](Machine& machine, ReadMode mode) { return machine.layout(inode, index, 1, mode); };
   const Result<std::vector<FileChunk>> layout = co_await room_.core.read(ask);
   if (!layout || layout->empty() || layout->front().index != index) co_return true;  // the next attempt finds out why
-  co_return room_comes(need_for_writing(layout->front().chunk));
+  co_return room_comes(when_writable(room_.servers, layout->front().chunk));
 }
 
 // If the space is here, the reports are late, or only the disks with the writer's chunk are full. Neither justifies
 // purging the trash.
-bool NewChunks::room_comes(const SpaceNeed& need) {
+bool NewChunks::room_comes(Writable when) {
   const TimePoint now = room_.now();
   room_.need.asked(now);
-  const SpaceFound found = find_space(room_.servers, need);
-  if (found == SpaceFound::kNowhere) lacked_at_ = now;
+  if (when == Writable::kNo) lacked_at_ = now;
   if (room_.need.in_vain(now)) return false;
-  if (found == SpaceFound::kAway) return true;
+  if (when == Writable::kAfterReturn) return true;
   const bool has_trash = room_.core.machine().counters().trees.trash_stored_bytes > 0;  // which can be purged
   return has_trash || room_.servers.expects_space() || balancer_.frees_room() || garbage_.frees_room();
 }
@@ -76,24 +76,22 @@ Task<void> NewChunks::pause() {
 }
 
 uint8_t NewChunks::unmet_min_copies() const {
-  const auto takes = [this](ServerId server) { return room_.servers.takes(server, kLeastRoomBytes); };
-  const auto takers = std::ranges::count_if(room_.servers.ids(), takes);
+  const ClusterView view = room_.servers.view();
   uint8_t unmet = 0;
   for (const auto& [min_copies, at] : refused_at_) {
-    if (takers < min_copies && room_.now() < at + kRefusalRemembered) unmet = min_copies;
+    if (room_.now() < at + kRefusalRemembered && !can_write(view, whole_chunk(min_copies))) unmet = min_copies;
   }
   return unmet;
 }
 
-Result<void> NewChunks::place_now(GrantChunksOp& op, uint64_t room_bytes) {
+Result<void> NewChunks::place_now(GrantChunksOp& op, ChooseRequest (*need)(uint32_t)) {
   if (op.placements.size() > kMaxGrantsPerOp) return Error(ErrorCode::kInvalid, "too many chunks in one request");
   ClusterRecord cluster = room_.core.machine().cluster();
   const Goal goal = op.goal.is_set() ? op.goal : cluster.default_goal;
   const uint8_t min_copies = room_.least_copies(min_copies_of(op, cluster));
-  const ChooseRequest request{.count = goal.servers_needed(),
-                              .count_min = std::max<uint8_t>(min_copies, 1),
-                              .room_bytes = room_bytes,
-                              .label = goal.label()};
+  ChooseRequest request = need(min_copies);
+  request.count = goal.servers_needed();
+  request.label = goal.label();
   std::vector<std::vector<ServerId>> placements;
   ServerTable& servers = room_.servers;
   auto takes = [&](ServerId server) { return servers.takes(server, request.room_bytes); };

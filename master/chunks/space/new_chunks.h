@@ -10,7 +10,6 @@
 #include "master/chunks/chunk_room.h"
 #include "master/chunks/garbage.h"
 #include "master/chunks/repair/balancer.h"
-#include "master/chunks/space/space_need.h"
 
 namespace cairn {
 
@@ -29,13 +28,12 @@ class NewChunks {
   // When a writer last lacked space that the return of a chunkserver would not provide.
   TimePoint lacked_at() const { return lacked_at_; }
   Task<void> pause();
-  // The highest min_copies for which a writer was recently refused, and would still be; 0 if there is none.
+  // The highest min_copies for which a writer recently found too few servers, and still would; 0 if there is none.
   uint8_t unmet_min_copies() const;
 
  private:
-  bool room_comes(const SpaceNeed& need);
-  // Uses only servers that have `room_bytes` free.
-  Result<void> place_now(GrantChunksOp& op, uint64_t room_bytes);
+  bool room_comes(Writable when);
+  Result<void> place_now(GrantChunksOp& op, ChooseRequest (*need)(uint32_t min_copies));
 
   ChunkRoom& room_;
   const Balancer& balancer_;

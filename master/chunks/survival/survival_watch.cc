@@ -85,7 +85,7 @@ JudgedServer SurvivalWatch::judged_server(ServerId id, const ServerPlace& place)
   using enum JudgedServer::Presence;
   const LiveServer* live = room_.servers.find(id);
   if (live == nullptr) return {.address = to_string(id), .place = place, .presence = kRemoved};
-  const bool checked = live->reported && !live->ask_again && !live->only_old_connection;
+  const bool checked = room_.servers.copies_count(id);
   std::set<uint64_t> members;
   for (const DiskReport& disk : live->space.disks) {
     if (disk_state(disk) == DiskState::kFailed) continue;

@@ -7,7 +7,6 @@
 #include "common/base/units.h"
 #include "master/chunks/compare/sequences.h"
 #include "master/chunks/space/cold_room.h"
-#include "master/chunks/space/space_need.h"
 #include "master/namespace/trees/history.h"
 #include "master/placement/choose.h"
 

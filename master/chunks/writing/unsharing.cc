@@ -6,7 +6,6 @@
 #include "common/namespace/snapshot_inodes.h"
 #include "master/chunks/compare/sequences.h"
 #include "master/chunks/space/cold_room.h"
-#include "master/chunks/space/space_need.h"
 #include "master/namespace/chunk_table.h"
 #include "master/placement/choose.h"
 
@@ -25,8 +24,7 @@ std::vector<ServerId> live_holders(const ServerTable& servers, const ChunkRecord
 
 // Whether enough holders are up, but too few servers have space for a clone, or for a copy to clone.
 bool is_too_full_to_clone(const ServerTable& servers, const ChunkRecord& chunk, size_t wanted) {
-  return live_holders(servers, chunk).size() >= wanted &&
-         find_space(servers, need_for_writing(chunk)) != SpaceFound::kHere;
+  return live_holders(servers, chunk).size() >= wanted && when_writable(servers, chunk) != Writable::kNow;
 }
 }  // namespace
 

@@ -1,6 +1,7 @@
 cairn_test(master_placement_test
   SOURCES
     balance_plan_test.cc
+    can_write_test.cc
     choose_test.cc
     domain_test.cc
     fallen_together_test.cc

@@ -1,0 +1,107 @@
+// The status, maintenance, `ok-to-stop` and writers agree on whether new data can be written.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/unit/master/chunks/sim_server.h"
+
+namespace cairn {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::SimServers;
+
+class WritableTest : public ::testing::Test {
+ protected:
+  // The free space on each disk of the server.
+  void leave(uint64_t id, const std::vector<uint64_t>& disks) {
+    SpaceReport& space = servers_[id].space;
+    space.free_bytes = 0;
+    space.disks.clear();
+    for (const uint64_t free_bytes : disks) {
+      space.free_bytes += free_bytes;
+      space.disks.push_back({.total_bytes = kGiB, .free_bytes = free_bytes, .state = "ok"});
+    }
+    servers_.run_for(2s);
+  }
+  // Empty if the status has no such warning.
+  std::string warning(std::string_view code) {
+    const std::vector<Warning> all = servers_.client.ask(StatusRequest{}).value().coded_warnings;
+    const auto found = std::ranges::find(all, code, &Warning::code);
+    return found == all.end() ? "" : found->text;
+  }
+  std::string care(uint64_t id, ServerCare care, uint64_t for_ms = 600'000) {
+    return servers_.client.ask(CareForServerRequest{.server = ServerId{id}, .care = care, .for_ms = for_ms})
+        .value()
+        .warning;
+  }
+  bool may_stop(uint64_t id) {
+    const CheckStopRequest request{.servers = {ServerId{id}}, .server = ServerId{id}};
+    const CheckStopReply reply = servers_.client.ask(request).value();
+    return reply.takers_left >= reply.takers_needed;
+  }
+  // The copies of a new chunk; 0 if the writer is refused.
+  size_t copies(uint8_t min_copies = 2) {
+    const auto granted = servers_.client.mutate(
+        GrantChunksOp{.min_copies = min_copies, .placements = std::vector<std::vector<ServerId>>(1)});
+    return granted ? granted->grants.front().replicas.size() : 0;
+  }
+
+  SimServers servers_{3};
+};
+
+TEST_F(WritableTest, AllCountTheSameServersAsFull) {
+  for (const std::vector<uint64_t>& disks : {std::vector<uint64_t>{0}, {30 * kMiB}, {50 * kMiB, 50 * kMiB}}) {
+    SCOPED_TRACE(disks.front());
+    leave(3, disks);
+    EXPECT_EQ(copies(), 2U);
+    EXPECT_NE(warning("chunkserver_full"), "");
+    EXPECT_THAT(warning("no_space_for_goal"), ::testing::HasSubstr("goal 3: only 2 chunkservers"));
+    EXPECT_NE(warning("no_spare_chunkserver"), "");
+    EXPECT_EQ(warning("cannot_write"), "");
+    EXPECT_TRUE(may_stop(3));
+    EXPECT_FALSE(may_stop(1));
+    EXPECT_NE(care(1, ServerCare::kMaintenance), "");
+    EXPECT_THAT(warning("cannot_write"), ::testing::HasSubstr("1 chunkservers accept new chunks, 2 are needed"));
+    care(1, ServerCare::kMaintenance, 0);
+  }
+}
+
+TEST_F(WritableTest, AFullClusterWarnsButWritersUseItsLastSpace) {
+  leave(2, {30 * kMiB});
+  leave(3, {0});
+  EXPECT_EQ(warning("cannot_write"), "NEW DATA CANNOT BE WRITTEN: 1 chunkservers have free space, 2 are needed");
+  EXPECT_EQ(copies(), 2U);
+  EXPECT_FALSE(may_stop(2));
+  EXPECT_TRUE(may_stop(3));
+  leave(2, {0});
+  EXPECT_EQ(copies(), 0U);
+  EXPECT_TRUE(may_stop(2)) << "it may need a new disk";
+}
+
+TEST_F(WritableTest, WritingAlsoStopsWithoutAFullDisk) {
+  care(1, ServerCare::kDrain);
+  EXPECT_EQ(warning("cannot_write"), "");
+  servers_[2].space = {.stores_failed = 1};
+  servers_.run_for(2s);
+  EXPECT_NE(warning("cannot_write"), "");
+  EXPECT_EQ(copies(), 0U);
+}
+
+TEST_F(WritableTest, AllUseTheMinCopiesOfTheRoot) {
+  ASSERT_TRUE(servers_.client.mutate(SetGoalOp{.inode = kRootInode, .goal = 3, .min_copies = 3}));
+  EXPECT_EQ(warning("no_spare_chunkserver"), "") << "such a cluster could never be healthy";
+  EXPECT_FALSE(may_stop(1));
+  EXPECT_NE(care(1, ServerCare::kMaintenance), "");
+  EXPECT_NE(warning("cannot_write"), "");
+
+  ASSERT_TRUE(servers_.client.mutate(SetGoalOp{.inode = kRootInode, .min_copies = 1}));
+  EXPECT_FALSE(may_stop(2)) << "a stop must also leave the default min_copies";
+  EXPECT_EQ(care(2, ServerCare::kMaintenance), "");
+  EXPECT_EQ(warning("cannot_write"), "");
+  EXPECT_EQ(copies(1), 1U);
+  EXPECT_EQ(copies(3), 0U);
+  EXPECT_THAT(warning("cannot_write"), ::testing::HasSubstr("files with min_copies 3"));
+}
+
+}  // namespace
+}  // namespace cairn
