@@ -25,7 +25,7 @@ std::string loss_of(const RemoveServerReply& found) {
   return fmt::format("{} chunks have no other reachable copy ({})", found.lost, fmt::join(where, "; "));
 }
 
-// Only copies and parts that can be read now count, because other servers may be lost, too.
+// Only copies and parts that are known to be readable now count, because other servers may have lost them, too.
 bool is_lost_with(const ServerTable& servers, const ChunkRecord& chunk, ServerId server) {
   // The intact blocks of a damaged copy or part still count, because readers and decoding need them.
   const auto counts = [&chunk](const ReplicaRecord& piece) {
@@ -36,7 +36,8 @@ bool is_lost_with(const ServerTable& servers, const ChunkRecord& chunk, ServerId
       std::ranges::any_of(chunk.pieces(),
                           [&](const ReplicaRecord& piece) { return piece.server == server && counts(piece); }) &&
       (!chunk.is_coded() || std::ranges::count_if(chunk.pieces(), counts) >= chunk.parts.value().layout().code().data);
-  return needed && !chunk.redundancy([&](ServerId id) { return id != server && servers.answers(id); }).is_readable();
+  return needed &&
+         !chunk.redundancy([&](ServerId id) { return id != server && servers.copies_count(id); }).is_readable();
 }
 
 // An unreachable server that still runs would join again, and delete its copies.

@@ -75,6 +75,17 @@ TEST_F(RemoveServerTest, TheOnlyCopyOfSomethingGoesOnlyByForce) {
   EXPECT_EQ(removed->lost_inodes, std::vector{file.inode});
 }
 
+TEST_F(RemoveServerTest, ACopyDoesNotCountWhileItsServerIsCompared) {
+  const SimServers::File file = servers_.write("f", true, 2);
+  servers_[file.servers[0]].kill();
+  servers_[file.servers[1]].stat_delay = 5s;
+  servers_[file.servers[1]].chunks.erase(file.chunk);
+  servers_.run_for(14s);
+  ASSERT_TRUE(servers_.client.ask(CheckServerRequest{.server = ServerId{file.servers[1]}, .report_again = true}));
+  servers_.run_for(2s);
+  EXPECT_TRUE(remove(file.servers[0]).failed_with(ErrorCode::kNotEmpty));
+}
+
 TEST_F(RemoveServerTest, ADamagedLastCopyGoesOnlyByForce) {
   const SimServers::File file = servers_.write("f", true, 1);
   ReportBadReplicaRequest report{.chunk = file.chunk, .version = 1, .server = ServerId{file.servers[0]}};
