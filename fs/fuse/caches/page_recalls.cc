@@ -24,6 +24,7 @@ Notification pages_of(const KernelInode& inode, ByteRange range) {
 }  // namespace
 
 Task<void> PageRecalls::read_may_begin(InodeRef inode, ByteRange range) {
+  inode->traffic().read_waits(range);
   while (inode->traffic().holds(range))
     co_await passes_.wait();
 }
@@ -53,7 +54,10 @@ Task<bool> PageRecalls::drop_all(InodeRef inode) {
       Result<void> slept = co_await tasks.sleep_for(kPause);
       if (!slept) ranges.clear();
     }
-    known = co_await pass_over(inode, std::move(ranges));
+    // A notification for the page of a waiting READ would let that READ through, and so cause another pass. The program
+    // would then read the dropped page again, without end.
+    ranges = traffic.without_waiting_reads(ranges);
+    if (!ranges.empty()) known = co_await pass_over(inode, std::move(ranges));
     ranges = traffic.end_pass();
     // An older answer may have filled a page after the notification had passed it. Repeat this once for all pages,
     // because any of them may have changed meanwhile.

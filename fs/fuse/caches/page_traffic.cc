@@ -1,6 +1,7 @@
 #include "fs/fuse/caches/page_traffic.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "common/base/check.h"
@@ -28,6 +29,7 @@ void PageTraffic::add(std::vector<ByteRange>& ranges, ByteRange range, size_t ma
 PageTraffic::Read::Read(PageTraffic& traffic, ByteRange range)
     : traffic_(traffic), range_(traffic.kernel_.whole_pages(range)) {
   traffic_.reads_.push_back(*this);
+  std::erase_if(traffic_.waiting_, [this](const ByteRange& waiting) { return waiting.overlaps(range_); });
 }
 
 PageTraffic::Read::~Read() {
@@ -145,6 +147,13 @@ void PageTraffic::begin_pass(bool hold_reads) {
   CHECK(!pass_);
   pass_ = true;
   hold_reads_ = hold_reads;
+}
+
+std::vector<ByteRange> PageTraffic::without_waiting_reads(const std::vector<ByteRange>& ranges) const {
+  std::vector<ByteRange> parts;
+  for (const ByteRange& range : ranges)
+    std::ranges::copy(without(range, waiting_), std::back_inserter(parts));
+  return parts;
 }
 
 std::vector<ByteRange> PageTraffic::end_pass() {

@@ -101,6 +101,9 @@ class PageTraffic {
   bool in_pass() const { return pass_; }
   // Whether a new READ must wait.
   bool holds(ByteRange range) const { return hold_reads_ && !through_.overlaps(range); }
+  // A READ begins to wait. The kernel holds its pages, which contain no data until the READ begins.
+  void read_waits(ByteRange range) { waiting_.push_back(kernel_.whole_pages(range)); }
+  std::vector<ByteRange> without_waiting_reads(const std::vector<ByteRange>& ranges) const;
   // Lets READs of this range through, because the pass may be waiting for one of them.
   void let_through(ByteRange range) { through_ = range; }
 
@@ -117,6 +120,7 @@ class PageTraffic {
   bool hold_reads_ = false;
   ByteRange through_;
   std::vector<ByteRange> answered_;  // READs that were answered during the pass
+  std::vector<ByteRange> waiting_;   // READs that have not begun
 };
 
 }  // namespace cairn

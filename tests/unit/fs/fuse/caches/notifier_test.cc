@@ -80,6 +80,7 @@ class NotifierTest : public ::testing::Test {
   Task<void> read_during_passes();
   Task<void> read_while_attributes_go();
   Task<void> read_that_the_pass_waits_for();
+  Task<void> read_without_pause();
   Task<void> read_under_way_at_the_end();
   Task<void> forget_pages_around_a_write();
   Task<void> forget_pages_while_a_write_comes();
@@ -213,6 +214,26 @@ Task<void> NotifierTest::read_that_the_pass_waits_for() {
 TEST_F(NotifierTest, AReadThatThePassMayBeWaitingForIsLetThrough) {
   make();
   run(read_that_the_pass_waits_for());
+}
+
+// In each pass, two pages are read. Then the program asks for the first one again, and the kernel holds that page.
+Task<void> NotifierTest::read_without_pause() {
+  kernel_.hold({"pages 2"});
+  tasks_.spawn(forget_pages(InodeId(2)));
+  for (size_t pass = 1; pass <= 3; ++pass) {
+    co_await until([this, pass] { return kernel_.calls().size() == pass; });
+    answer_read(2, {0, 8192});
+    kernel_.let_go();
+    kernel_.hold({"pages 2 0.."});
+  }
+  tasks_.spawn(read(InodeId(2), {0, 4096}));
+  co_await until([this] { return done_ == 1 && reads_ == 1; });
+}
+
+TEST_F(NotifierTest, AProgramThatKeepsReadingDoesNotProlongThePasses) {
+  make();
+  run(read_without_pause());
+  EXPECT_EQ((Calls{"pages 2 0..end", "pages 2 0..end", "pages 2 0..8192", "pages 2 4096..8192"}), kernel_.calls());
 }
 
 Task<void> NotifierTest::read_under_way_at_the_end() {
