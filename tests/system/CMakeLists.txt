@@ -105,10 +105,11 @@ cairn_system_test(quiet_long_test quiet_test.py LABELS long ARGS a_tree_of_two_h
 # Random work on two and three mounts, also with failovers and while mounts are stopped and killed: the history of each
 # object must be linearizable. By hand: coherence_random_test.py TEST --seed N --seconds N.
 cairn_script_test(NAME linearizability_test SCRIPT linearizability_test.py)
+cairn_script_test(NAME one_file_oracle_test SCRIPT one_file_oracle_test.py)
 cairn_system_test(coherence_random_test coherence_random_test.py LABELS ci)
 cairn_system_test(coherence_random_long_test coherence_random_test.py LABELS long
   ARGS --seconds 120 three_mounts two_mounts_with_what_linux_6_1_has leaders_are_killed mounts_are_killed
-       processes_of_mounts_are_replaced a_mount_is_stopped_for_a_minute)
+       processes_of_mounts_are_replaced all_calls_meet_on_one_file a_mount_is_stopped_for_a_minute)
 cairn_system_test(real_tools_test real_tools_test.py LABELS ci)
 # The full sizes, and 100,000 sequential changes of names, each synced to the log before the next one.
 cairn_system_test(real_tools_long_test real_tools_test.py LABELS long

@@ -3,13 +3,18 @@
 returns an older value than the last acknowledged write, on any mount. This must also hold during failovers, and
 while mounts are stopped, continued and killed.
 
-    coherence_random_test.py [TEST] [--seed N] [--seconds N]
+In all_calls_meet_on_one_file, the processes share a single file instead (tests/support/one_file_worker.py).
 
-By default, each test makes a fixed number of calls and faults. With --seconds, it goes on for that long.
+    coherence_random_test.py [TEST] [--seed N] [--seconds N] [--pause MS]
+
+By default, each test makes a fixed number of calls and faults. With --seconds, it goes on for that long. With --pause,
+all_calls_meet_on_one_file rests for that long after every 100 ms of work. Its rounds have consecutive seeds.
 """
 
+import collections
 import errno
 import itertools
+import math
 import multiprocessing
 import os
 import pickle
@@ -20,11 +25,15 @@ import time
 import traceback
 
 from local_cluster import PATIENCE, main, wait_ended, wait_for
+from support import one_file_worker
 from support.coherence_worker import FILES, MAPPED, PAGE, RECORD, WORD, Worker
 from support.linearizability import first_wrong, without_unseen, wrong_log
+from support.one_file_oracle import Oracle, Wrong
+from support.one_file_worker import SIZE_MAX, OneFileWorker, Round
 
 SEED = None
 SECONDS = None
+PAUSE_MS = 0
 # For mounts that lose their sessions. By default, they may also lose their last changes of names and attributes.
 DURABLE = "names=sync"
 
@@ -140,11 +149,16 @@ def mount_for_work(cluster, name, options):
     return cluster.mount(name, cluster.with_disk_cache(name, options) if name == "m1" else options)
 
 
+def first_seed():
+    seed = SEED if SEED is not None else int.from_bytes(os.urandom(4), "big")
+    print(f"        seed {seed}", flush=True)
+    return seed
+
+
 def random_work(cluster, options, steps, faults=None, fsyncs=False, allowed=(), maps=True, each=2):
     """Runs workers on mounts with these options. `faults(mounts, pace)` runs meanwhile, and returns the Blind times.
     Each worker makes `steps` steps before the faults, and again after them."""
-    seed = SEED if SEED is not None else int.from_bytes(os.urandom(4), "big")
-    print(f"        seed {seed}", flush=True)
+    seed = first_seed()
     mounts = [mount_for_work(cluster, f"m{i}", option) for i, option in enumerate(options)]
     prepare(mounts[0])
     count = each * len(mounts)
@@ -179,7 +193,90 @@ def random_work(cluster, options, steps, faults=None, fsyncs=False, allowed=(), 
     return errors, max(shared.longest)
 
 
+# ---- one file
+
+
+def work_on_one_file(worker, failed, pipe):
+    try:
+        worker.run(100, PAUSE_MS / 1000, failed)
+        pipe.send((worker.calls, None))
+    except BaseException:
+        failed.set()
+        pipe.send((worker.calls, f"worker {worker.number}: {traceback.format_exc()}"))
+
+
+def kernel_stacks(processes):
+    stacks = ""
+    for number, process in enumerate(processes, 1):
+        if process.is_alive():
+            with open(f"/proc/{process.pid}/stack") as f:
+                stacks += f"worker {number}:\n{f.read()}"
+    return stacks
+
+
+def calls_of_round(plan, paths):
+    """Returns the calls of all workers, and the texts of their exceptions."""
+    fork = multiprocessing.get_context("fork")
+    failed = fork.Event()
+    pipes = [fork.Pipe(duplex=False) for _ in plan.mounts]
+    processes = [fork.Process(target=work_on_one_file, args=(OneFileWorker(number, mount, paths[mount], plan), failed, pipe[1]), daemon=True)
+                 for number, (mount, pipe) in enumerate(zip(plan.mounts, pipes), 1)]
+    for process in processes:
+        process.start()
+    try:
+        results = []
+        for pipe, _ in pipes:
+            assert pipe.poll(PATIENCE * (1 + PAUSE_MS / 100)), f"a call hangs in {plan}\n{kernel_stacks(processes)}"
+            results.append(pipe.recv())
+    finally:
+        for process in processes:
+            process.kill()
+            process.join(PATIENCE)
+    return [call for calls, _ in results for call in calls], [failure for _, failure in results if failure]
+
+
+def round_on_one_file(plan, mounts):
+    """Returns the oracle, which has accepted all calls. At the end, "worker 0" reads the file on each mount."""
+    paths = [f"{mnt}/file{plan.seed}" for mnt in mounts]
+    one_file_worker.create(paths[0])
+    calls, failures = calls_of_round(plan, paths)
+    if failures:
+        oracle = Oracle(calls)
+        failed = next((call for call in oracle.calls if call.end == math.inf), oracle.calls[-1])
+        raise AssertionError(f"{plan}\n{oracle.story(failed)}\n{''.join(failures)}")
+    for mount, path in enumerate(paths):
+        reader = OneFileWorker(0, mount, path, plan)
+        for o_direct in (False, True):
+            reader.read_opened(0, SIZE_MAX, o_direct)
+        calls += reader.calls
+    oracle = Oracle(calls)
+    try:
+        oracle.check()
+    except Wrong as wrong:
+        reason, call, cells = wrong.args
+        raise AssertionError(f"{plan}\n{oracle.story(call, cells)}\nseed {plan.seed}, {call.how} of worker {call.worker}: {reason}") from None
+    for name in os.listdir(mounts[0]):
+        os.unlink(f"{mounts[0]}/{name}")
+    return oracle
+
+
 # ---- tests
+
+
+def all_calls_meet_on_one_file(cluster):
+    cluster.up()
+    mounts = [mount_for_work(cluster, f"m{i}", options) for i, options in enumerate(["", "", "kernel=6.1"])]
+    calls, gaps = collections.Counter(), collections.Counter()
+    until = time.monotonic() + (SECONDS or 0)
+    for rounds, seed in enumerate(itertools.count(first_seed()), 1):
+        oracle = round_on_one_file(Round.draw(seed, len(mounts)), mounts)
+        calls.update(call.kind for call in oracle.calls)
+        gaps.update(oracle.gaps)
+        if rounds >= 6 and time.monotonic() >= until:
+            break
+    print(f"        {rounds} rounds; calls: {dict(sorted(calls.items()))}\n        known gaps: {dict(gaps)}", flush=True)
+    log = cluster.log_text()
+    assert "session_fenced" not in log and "session_ended" not in log, "a mount has lost its session"
 
 
 def three_mounts(cluster):
@@ -270,13 +367,17 @@ def processes_of_mounts_are_replaced(cluster):
     random_work(cluster, ["", ""], 30, faults)
 
 
+def take_option(name):
+    if name not in sys.argv:
+        return None
+    at = sys.argv.index(name)
+    value = int(sys.argv[at + 1])
+    del sys.argv[at:at + 2]
+    return value
+
+
 if __name__ == "__main__":
-    for option in ("--seed", "--seconds"):
-        if option in sys.argv:
-            at = sys.argv.index(option)
-            value = int(sys.argv[at + 1])
-            del sys.argv[at:at + 2]
-            SEED, SECONDS = (value, SECONDS) if option == "--seed" else (SEED, value)
+    SEED, SECONDS, PAUSE_MS = take_option("--seed"), take_option("--seconds"), take_option("--pause") or 0
     main([three_mounts, two_mounts_with_what_linux_6_1_has, leaders_are_killed, mounts_are_stopped, mounts_are_killed,
-          processes_of_mounts_are_replaced],
+          processes_of_mounts_are_replaced, all_calls_meet_on_one_file],
          only_by_name=[a_mount_is_stopped_for_a_minute], is_random=True)
