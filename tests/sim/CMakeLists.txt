@@ -67,6 +67,7 @@ cairn_test(sim_test
     judges_test.cc
     kernel_late_test.cc
     kernel_mapped_test.cc
+    kernel_model_test.cc
     kernel_names_test.cc
     kernel_renames_test.cc
     kernel_rules_test.cc
@@ -111,6 +112,7 @@ cairn_test(sim_test
     upkeep_test.cc
     volumes_test.cc
     waiting_writers_test.cc
+    ../support/kernel_rules/fixture.cc
   DEPS cairn::sim_cluster cairn::sim_kernel cairn::random_workload
   LABELS sim)
 foreach(subject IN ITEMS freed_space locks upkeep)

@@ -1,377 +1,480 @@
-// Tests of the simulated kernel: it must behave as Linux did in experiments (docs/internals/protocol.md, "What the
-// kernel keeps"). The test is the FUSE server, and decides when to reply.
-#include <algorithm>
+// The rules of Linux's FUSE client on which the mount relies (docs/internals/protocol.md, "What the kernel keeps"), or
+// which cause its known gaps (docs/limits.md). The test is the FUSE server, and decides when to reply.
+//
+// The same tests run on the model in sim_test, and on the running Linux in linux_rules_test. If the two differ, Linux
+// is right.
 #include <cerrno>
-#include <cstring>
-#include <fcntl.h>
-#include <gtest/gtest.h>
-#include <map>
-#include <memory>
-#include <optional>
+#include <linux/falloc.h>
 #include <string>
-#include <sys/uio.h>
-#include <utility>
-#include <vector>
 
-#include "common/sim/sim_world.h"
-#include "tests/sim/keep_result.h"
-#include "tests/support/sim_kernel.h"
+#include "tests/support/kernel_rules/fixture.h"
 
 namespace cairn {
 namespace {
 
-using namespace std::chrono_literals;
-
-template <class T>
-std::string bytes(const T& value) {
-  return std::string(reinterpret_cast<const char*>(&value), sizeof value);
-}
-
-fuse_attr attributes_of(uint64_t inode, uint64_t size) {
-  bool directory = inode < 10;
-  return {.ino = inode, .size = size, .mode = directory ? 0040755u : 0100644u, .nlink = 1};
-}
-
-std::string entry(uint64_t inode, uint64_t size = 0, uint64_t seconds = 3600) {
-  return bytes(fuse_entry_out{
-      .nodeid = inode, .entry_valid = seconds, .attr_valid = seconds, .attr = attributes_of(inode, size)});
-}
-
-// Inodes below 10 are directories. Requests get an immediate reply unless they are held: names from `names_`; files
-// have `size_` bytes, all 'x'.
-class KernelRules : public testing::Test {
- protected:
-  KernelRules() : simulator_(3), node_(simulator_.add_node("kernel")) {}
-
-  void start(SimKernelSettings settings = {}) {
-    settings.late_max = 0s;
-    settings.evicts_one_in = 0;
-    settings.read_ahead_pages = 1;
-    node_.start([settings](World& world) { return std::make_shared<SimKernel>(world, settings); });
-    simulator_.run_for(0s);
-    kernel().connect([this] { serve(); }, node_.executor());
-    go();
-    ASSERT_TRUE(kernel().connected());
-  }
-  SimKernel& kernel() { return *node_.program<SimKernel>(); }
-  void go(Duration time = 100ms) { simulator_.run_for(time); }
-
-  struct Request {
-    fuse_in_header head{};
-    std::string body;
-  };
-  void serve() {
-    std::vector<char> buffer(2 << 20);
-    iovec piece{buffer.data(), buffer.size()};
-    for (;;) {
-      ssize_t got = kernel().receive(&piece, 1);
-      if (got < 0) return;
-      Request request;
-      std::memcpy(&request.head, buffer.data(), sizeof request.head);
-      request.body.assign(buffer.data() + sizeof request.head, static_cast<size_t>(got) - sizeof request.head);
-      seen_.push_back(request.head.opcode);
-      if (request.head.opcode == FUSE_FORGET) continue;
-      if (hold_ == request.head.opcode) {
-        held_.push_back(request);
-      } else {
-        answer(request);
-      }
-    }
-  }
-  void answer(const Request& request) {
-    switch (request.head.opcode) {
-      case FUSE_INIT: {
-        fuse_init_out out{.major = 7, .minor = 38};
-        out.flags = FUSE_EXPLICIT_INVAL_DATA | FUSE_PARALLEL_DIROPS | FUSE_ATOMIC_O_TRUNC | FUSE_DO_READDIRPLUS |
-                    FUSE_POSIX_LOCKS | FUSE_FLOCK_LOCKS;
-        return reply(request, 0, bytes(out));
-      }
-      case FUSE_LOOKUP: {
-        auto found = names_.find(request.body.c_str());
-        return found == names_.end() ? reply(request, ENOENT) : reply(request, 0, entry(found->second, size_));
-      }
-      case FUSE_GETATTR:
-      case FUSE_SETATTR:
-        return reply(request, 0,
-                     bytes(fuse_attr_out{.attr_valid = 3600, .attr = attributes_of(request.head.nodeid, size_)}));
-      case FUSE_OPEN:
-      case FUSE_OPENDIR:
-        return reply(request, 0, bytes(fuse_open_out{.fh = 1, .open_flags = FOPEN_KEEP_CACHE}));
-      case FUSE_CREATE:
-        return reply(request, 0, entry(50) + bytes(fuse_open_out{.fh = 1, .open_flags = FOPEN_KEEP_CACHE}));
-      case FUSE_READ: {
-        fuse_read_in read{};
-        std::memcpy(&read, request.body.data(), sizeof read);
-        uint64_t size = std::min<uint64_t>(read.size, size_ - std::min(size_, read.offset));
-        return reply(request, 0, std::string(size, letter_));
-      }
-      case FUSE_WRITE: {
-        fuse_write_in write{};
-        std::memcpy(&write, request.body.data(), sizeof write);
-        return reply(request, 0, bytes(fuse_write_out{.size = write.size}));
-      }
-      default:
-        return reply(request, 0);
-    }
-  }
-  void reply(const Request& request, int error, const std::string& body = {}) {
-    fuse_out_header head{
-        .len = static_cast<uint32_t>(sizeof head + body.size()), .error = -error, .unique = request.head.unique};
-    iovec pieces[2] = {{&head, sizeof head}, {const_cast<char*>(body.data()), body.size()}};
-    ASSERT_GT(kernel().send(pieces, 2), 0);
-  }
-  // Holds requests of this kind from now on.
-  void hold(uint32_t opcode) { hold_ = opcode; }
-  void let_go() {
-    hold_ = 0;
-    for (const Request& request : std::exchange(held_, {}))
-      answer(request);
-    go();
-  }
-
-  template <class T>
-  std::shared_ptr<std::optional<T>> begin(Task<T> call) {
-    auto result = std::make_shared<std::optional<T>>();
-    node_.spawn(keep_result<T>(std::move(call), result));
-    go();
-    return result;
-  }
-  template <class T>
-  T run(Task<T> call) {
-    auto result = begin<T>(std::move(call));
-    EXPECT_TRUE(result->has_value());
-    return result->value_or(T{});
-  }
-  using Notified = std::shared_ptr<std::optional<int>>;
-  Notified invalidate(uint64_t inode, int64_t offset, int64_t size) {
-    fuse_notify_inval_inode_out what{.ino = inode, .off = offset, .len = size};
-    return notify(FUSE_NOTIFY_INVAL_INODE, bytes(what));
-  }
-  Notified invalidate_name(uint64_t parent, const std::string& name, uint32_t flags = 0) {
-    fuse_notify_inval_entry_out what{.parent = parent, .namelen = static_cast<uint32_t>(name.size()), .flags = flags};
-    return notify(FUSE_NOTIFY_INVAL_ENTRY, bytes(what) + name + '\0');
-  }
-  Notified notify(int code, const std::string& body) {
-    fuse_out_header head{.len = static_cast<uint32_t>(sizeof head + body.size()), .error = code, .unique = 0};
-    return begin<int>(kernel().notify(bytes(head) + body, std::make_shared<std::atomic<bool>>(false)));
-  }
-  size_t asked(uint32_t opcode) const { return static_cast<size_t>(std::ranges::count(seen_, opcode)); }
-  SimKernel::FilePtr open(const std::string& path, int flags = O_RDWR) { return run(kernel().open(path, flags)).value; }
-
-  Simulator simulator_;
-  SimNode& node_;
-  std::map<std::string, uint64_t> names_ = {{"d", 2}, {"e", 3}, {"x", 20}, {"y", 21}};
-  uint64_t size_ = 40'960;
-  char letter_ = 'x';
-  uint32_t hold_ = 0;
-  std::vector<Request> held_;
-  std::vector<uint32_t> seen_;
-};
-
 // ---- names
 
-TEST_F(KernelRules, ANameWaitsForTheDirectorysLock) {
-  start();
-  (void)run(kernel().stat("/d/x"));
-  (void)run(kernel().stat("/e/x"));
-  for (uint32_t opcode : {FUSE_LOOKUP, FUSE_MKDIR, FUSE_UNLINK, FUSE_CREATE, FUSE_READDIRPLUS}) {
-    hold(opcode);
-    if (opcode == FUSE_LOOKUP) (void)begin(kernel().stat("/d/y"));
-    if (opcode == FUSE_MKDIR) (void)begin(kernel().mkdir("/d/new"));
-    if (opcode == FUSE_UNLINK) (void)begin(kernel().unlink("/d/y"));
-    if (opcode == FUSE_CREATE) (void)begin(kernel().open("/d/made", O_RDWR | O_CREAT));
-    if (opcode == FUSE_READDIRPLUS) (void)begin(kernel().list("/d"));
-    Notified there = invalidate_name(2, "x");
-    EXPECT_FALSE(there->has_value()) << opcode;
-    EXPECT_TRUE(invalidate_name(3, "x")->has_value()) << opcode;
-    EXPECT_TRUE(invalidate(2, -1, 0)->has_value()) << opcode;
-    EXPECT_TRUE(invalidate(2, 0, 0)->has_value()) << opcode;
+TEST_P(KernelRules, ANameWaitsForTheDirectorysLock) {
+  const std::pair<uint32_t, Syscall> calls[] = {
+      {FUSE_LOOKUP, {.kind = kStat, .path = "/d/y"}},
+      {FUSE_MKDIR, {.kind = kMkdir, .path = "/d/new"}},
+      {FUSE_UNLINK, {.kind = kUnlink, .path = "/d/y"}},
+      {FUSE_CREATE, {.kind = kOpen, .path = "/d/made", .flags = O_RDWR | O_CREAT}},
+      {FUSE_READDIRPLUS, {.kind = kList, .path = "/d"}}};
+  for (const auto& [opcode, call] : calls) {
+    SCOPED_TRACE(opcode);
+    stat("/d/x");
+    stat("/e/x");
+    const auto [holder, request] = begin_until(opcode, call);
+    const Call there = begin(drop_name(2, "x"));
+    EXPECT_TRUE(waits(there));
+    run(drop_name(3, "x"));
+    run(drop_attributes(2));
+    run(drop_pages(2));
     // Later requests wait behind it.
-    auto behind = begin(kernel().stat("/d/unheard"));
-    EXPECT_FALSE(behind->has_value());
-    let_go();
-    EXPECT_TRUE(there->has_value()) << opcode;
-    EXPECT_TRUE(behind->has_value());
-    (void)run(kernel().stat("/d/x"));
-    (void)run(kernel().stat("/e/x"));
+    const Call behind = begin({.kind = kStat, .path = "/d/unheard"});
+    EXPECT_TRUE(waits(behind));
+    answer(request);
+    EXPECT_EQ(0, finish(holder).error);
+    EXPECT_EQ(0, finish(there).error);
+    EXPECT_EQ(ENOENT, finish(behind).error);
   }
 }
 
-TEST_F(KernelRules, ANameThatIsAskedAboutAgainHoldsNothing) {
-  start();
-  (void)run(kernel().stat("/d/x"));
-  go(4000s);
-  (void)run(kernel().stat("/d"));
-  hold(FUSE_LOOKUP);
-  auto again = begin(kernel().stat("/d/x"));
-  EXPECT_FALSE(again->has_value());
-  EXPECT_TRUE(invalidate_name(2, "x")->has_value());
-  let_go();
-  EXPECT_TRUE(again->has_value());
+TEST_P(KernelRules, ANameThatIsAskedAboutAgainHoldsNothing) {
+  stat("/d");
+  name_seconds_ = 0;
+  open("/d/x");
+  const auto [again, lookup] = begin_until(FUSE_LOOKUP, {.kind = kStat, .path = "/d/x"});
+  EXPECT_EQ(0, run(drop_name(2, "x")).error);
+  answer(lookup);
+  EXPECT_EQ(0, finish(again).error);
 }
 
-TEST_F(KernelRules, DroppingANameUnmountsFilesystemsBelowItAndExpiringItDoesNot) {
-  start();
-  EXPECT_EQ(0, run(kernel().mount_on("/d/e")));
-  const size_t before = asked(FUSE_LOOKUP);
-  EXPECT_EQ(0, *invalidate_name(1, "d", FUSE_EXPIRE_ONLY));
-  (void)run(kernel().stat("/d/e"));
-  EXPECT_EQ(before + 1, asked(FUSE_LOOKUP));
-  EXPECT_TRUE(kernel().unmounted().empty());
-  EXPECT_EQ(0, *invalidate_name(1, "d"));
-  EXPECT_EQ(std::vector<std::string>{"/d/e"}, kernel().unmounted());
+TEST_P(KernelRules, DroppingANameUnmountsFilesystemsBelowItAndExpiringItDoesNot) {
+  ASSERT_EQ(0, run({.kind = kMountOn, .path = "/d/e"}).error);
+  if (can_expire_names_) {
+    const size_t before = asked(FUSE_LOOKUP);
+    EXPECT_EQ(0, run(drop_name(1, "d", FUSE_EXPIRE_ONLY)).error);
+    stat("/d/e");
+    EXPECT_EQ(before + 1, asked(FUSE_LOOKUP));
+  }
+  EXPECT_TRUE(kernel_->is_mounted("/d/e"));
+  EXPECT_EQ(0, run(drop_name(1, "d")).error);
+  EXPECT_FALSE(kernel_->is_mounted("/d/e"));
 }
 
-TEST_F(KernelRules, ALateAnswerRenewsAnExpiredName) {
-  start();
-  (void)run(kernel().stat("/d/x"));
-  EXPECT_EQ(0, *invalidate_name(2, "x", FUSE_EXPIRE_ONLY));
-  hold(FUSE_LOOKUP);
-  (void)begin(kernel().stat("/d/x"));
-  EXPECT_EQ(0, *invalidate_name(2, "x", FUSE_EXPIRE_ONLY));
-  let_go();
+TEST_P(KernelRules, ALateAnswerRenewsAnExpiredName) {
+  if (!can_expire_names_) GTEST_SKIP();
+  stat("/d/x");
+  EXPECT_EQ(0, run(drop_name(2, "x", FUSE_EXPIRE_ONLY)).error);
+  const auto [again, lookup] = begin_until(FUSE_LOOKUP, {.kind = kStat, .path = "/d/x"});
+  EXPECT_EQ(0, run(drop_name(2, "x", FUSE_EXPIRE_ONLY)).error);
+  answer(lookup);
+  finish(again);
   const size_t before = asked(FUSE_LOOKUP);
-  (void)run(kernel().stat("/d/x"));
+  stat("/d/x");
   EXPECT_EQ(before, asked(FUSE_LOOKUP));
 }
 
-TEST_F(KernelRules, ARenamedNameKeepsItsTime) {
-  start();
-  names_ = {{"d", 2}, {"e", 3}, {"x", 20}};
-  (void)run(kernel().stat("/d/x"));
+TEST_P(KernelRules, ARenamedNameKeepsItsTime) {
+  stat("/d/x");
   names_.erase("x");
-  EXPECT_EQ(0, run(kernel().rename("/d/x", "/e/z")));
-  EXPECT_EQ(20u, run(kernel().stat("/e/z")).value.inode);
+  EXPECT_EQ(0, run({.kind = kRename, .path = "/d/x", .to = "/e/z"}).error);
+  EXPECT_EQ(kX, stat("/e/z").inode);
+}
+
+// So two mounts can both succeed with the same rename.
+TEST_P(KernelRules, ARenameFromAnOutdatedNameOfItsTargetSucceedsWithoutARequest) {
+  stat("/d/x");
+  names_ = {{"d", 2}, {"z", kX}};
+  EXPECT_EQ(0, run({.kind = kRename, .path = "/d/x", .to = "/d/z"}).error);
+  EXPECT_EQ(0u, asked(FUSE_RENAME));
+}
+
+// ---- descriptors
+
+// RELEASE ends the locks of flock(2), so another mount may still find them after close(2).
+TEST_P(KernelRules, ACloseDoesNotWaitForItsRelease) {
+  const auto [closing, release] = begin_until(FUSE_RELEASE, {.kind = kClose, .file = open("/d/x")});
+  EXPECT_EQ(0, finish(closing).error);
+  answer(release);
 }
 
 // ---- attributes
 
-TEST_F(KernelRules, AttributesThatCameTooLateAreBelievedOfWhatWasUnknown) {
-  start();
-  (void)run(kernel().stat("/d"));
-  hold(FUSE_LOOKUP);
-  auto first = begin(kernel().stat("/d/x"));
-  EXPECT_EQ(-ENOENT, invalidate(20, -1, 0)->value());
-  let_go();
-  EXPECT_TRUE(first->has_value());
-  size_t before = asked(FUSE_GETATTR);
-  (void)run(kernel().stat("/d/x"));
+TEST_P(KernelRules, AttributesThatCameTooLateAreBelievedOfWhatWasUnknown) {
+  stat("/d");
+  const auto [first, lookup] = begin_until(FUSE_LOOKUP, {.kind = kStat, .path = "/d/x"});
+  EXPECT_EQ(ENOENT, run(drop_attributes(kX)).error);
+  answer(lookup);
+  finish(first);
+  const size_t before = asked(FUSE_GETATTR);
+  stat("/d/x");
   EXPECT_EQ(before, asked(FUSE_GETATTR));
 }
 
-TEST_F(KernelRules, AttributesThatCameTooLateAreNotBelievedOfWhatWasKnown) {
-  start();
-  (void)run(kernel().stat("/d/x"));
-  EXPECT_EQ(0, invalidate(20, -1, 0)->value());
-  hold(FUSE_GETATTR);
-  auto asking = begin(kernel().stat("/d/x"));
-  EXPECT_EQ(0, invalidate(20, -1, 0)->value());
-  let_go();
-  EXPECT_TRUE(asking->has_value());
-  size_t before = asked(FUSE_GETATTR);
-  (void)run(kernel().stat("/d/x"));
+TEST_P(KernelRules, AttributesThatCameTooLateAreNotBelievedOfWhatWasKnown) {
+  stat("/d/x");
+  EXPECT_EQ(0, run(drop_attributes(kX)).error);
+  const auto [asking, getattr] = begin_until(FUSE_GETATTR, {.kind = kStat, .path = "/d/x"});
+  EXPECT_EQ(0, run(drop_attributes(kX)).error);
+  answer(getattr);
+  finish(asking);
+  const size_t before = asked(FUSE_GETATTR);
+  stat("/d/x");
   EXPECT_EQ(before + 1, asked(FUSE_GETATTR));
+}
+
+// ---- the cached size
+
+TEST_P(KernelRules, AppendGoesWhereTheKernelBelievesTheEndToBe) {
+  const int file = open("/d/x", O_RDWR | O_APPEND);
+  content_.resize(50'000, 'n');
+  run(drop_attributes(kX));
+  run({.kind = kWrite, .file = file, .data = "more"});
+  EXPECT_EQ("40960+4", writes());
+}
+
+TEST_P(KernelRules, ACopyEndsAtTheCachedSize) {
+  const int from = open("/d/x");
+  const int to = open("/d/y");
+  content_.resize(12 * kPage, 'n');
+  run(drop_attributes(kX));
+  EXPECT_EQ(10 * kPage, run({.kind = kCopy, .file = from, .to_file = to, .size = 12 * kPage}).size);
+}
+
+TEST_P(KernelRules, AMappingEndsAtTheCachedSizeWhichFstatUpdates) {
+  const int file = open("/d/x");
+  const Syscall load{.kind = kLoad, .file = file, .offset = 10 * kPage, .size = 1};
+  content_.resize(11 * kPage, 'n');
+  run(drop_attributes(kX));
+  EXPECT_EQ(EFAULT, run(load).error);
+  run({.kind = kFstat, .file = file});
+  EXPECT_EQ("n", run(load).data);
+}
+
+TEST_P(KernelRules, FstatReturnsAnOvertakenSizeWithoutCachingIt) {
+  const int file = open("/d/x");
+  content_.resize(11 * kPage, 'n');
+  run(drop_attributes(kX));
+  const auto [fstat, getattr] = begin_until(FUSE_GETATTR, {.kind = kFstat, .file = file});
+  run(drop_attributes(kX));
+  answer(getattr);
+  EXPECT_EQ(11 * kPage, finish(fstat).size);
+  EXPECT_EQ(EFAULT, run({.kind = kLoad, .file = file, .offset = 10 * kPage, .size = 1}).error);
+}
+
+TEST_P(KernelRules, ASeekToTheEndIgnoresAnOvertakenSize) {
+  if (kernel_->is_model()) GTEST_SKIP() << "the model has no lseek";
+  const int file = open("/d/x");
+  content_.resize(kPage);
+  run(drop_attributes(kX));
+  const auto [seek, getattr] = begin_until(FUSE_GETATTR, {.kind = kSeekEnd, .file = file});
+  run(drop_attributes(kX));
+  answer(getattr);
+  EXPECT_EQ(10 * kPage, finish(seek).size);
+}
+
+TEST_P(KernelRules, AShortReadLowersTheSizeUnlessItIsOvertaken) {
+  const int file = open("/d/x");
+  content_.resize(8 * kPage + 2);
+  EXPECT_EQ("xx", read(file, 8 * kPage, 4));
+  content_.resize(2 * kPage + 2);
+  const auto [reading, request] = begin_until(FUSE_READ, {.kind = kRead, .file = file, .offset = 2 * kPage, .size = 4});
+  run(drop_attributes(kX));
+  answer(request);
+  EXPECT_EQ(std::string("xx\0\0", 4), finish(reading).data);
+}
+
+TEST_P(KernelRules, ANoticeOfTheSizeExtendsTheFileAndChangesNoPage) {
+  content_ = "old";
+  const int file = open("/d/x");
+  content_ = "old, new";
+  EXPECT_EQ("old", read(file, 0, 8));
+  EXPECT_EQ(EFAULT, run(notice_of_size(kX, 8)).error);
+  EXPECT_EQ("old, new", read(file, 0, 8));
+  EXPECT_EQ(1u, asked(FUSE_READ));
+}
+
+TEST_P(KernelRules, StatEndsAtTheCachedSizeWhileATruncationExtendsTheFileOnLinux73) {
+  if (kernel_->is_model()) GTEST_SKIP() << "the model always returns the size of the answer";
+  const int file = open("/d/x");
+  const auto [cut, setattr] = begin_until(FUSE_SETATTR, {.kind = kTruncate, .file = file, .size = 20 * kPage});
+  content_.resize(12 * kPage);
+  run(drop_attributes(kX));
+  const bool uses_cache = kernel_->is_since(7, 3) && !kernel_->is_since(7, 4);
+  EXPECT_EQ(uses_cache ? 10 * kPage : 12 * kPage, run({.kind = kFstat, .file = file}).size);
+  answer(setattr);
+  finish(cut);
+}
+
+// ---- late sizes
+
+TEST_P(KernelRules, ALateLinkBringsBackTheOldSize) {
+  content_ = "old";
+  const int file = open("/d/x");
+  const auto [link, request] = begin_until(FUSE_LINK, {.kind = kLink, .path = "/d/x", .to = "/e/z"});
+  content_ = "old, new";
+  run(drop_attributes(kX));
+  EXPECT_EQ("old, new", read(file, 0, 8));
+  content_ = "old";
+  answer(request);
+  finish(link);
+  run(notice_of_size(kX, 8));
+  EXPECT_EQ(std::string("old\0\0\0\0\0", 8), read(file, 0, 8));
+}
+
+TEST_P(KernelRules, ALateChmodBringsBackTheOldSizeAndDiscardsStores) {
+  const int file = open("/d/x");
+  const auto [chmod, setattr] = begin_until(FUSE_SETATTR, {.kind = kChmod, .path = "/d/x"});
+  content_.resize(11 * kPage, 'n');
+  run(notice_of_size(kX, content_.size()));
+  store(file, 10 * kPage, "dirty");
+  content_.resize(10 * kPage);
+  answer(setattr);
+  finish(chmod);
+  EXPECT_EQ(0, run({.kind = kFsync, .file = file}).error);
+  EXPECT_EQ("", writes());
+}
+
+TEST_P(KernelRules, ANewSizeWaitsForTheLastPageAndClearsItsTail) {
+  content_ = "1";
+  const int file = open("/d/x");
+  const auto [reading, request] = begin_until(FUSE_READ, {.kind = kRead, .file = file, .size = 1});
+  content_ = "12";
+  run(drop_attributes(kX));
+  const Call fstat = begin({.kind = kFstat, .file = file});
+  EXPECT_TRUE(waits(fstat));
+  content_ = "123";
+  answer(request);
+  finish(reading);
+  EXPECT_EQ(2u, finish(fstat).size);
+  run(notice_of_size(kX, 3));
+  EXPECT_EQ(std::string("12\0", 3), read(file, 0, 3));
+}
+
+// ---- the tail of the last page
+
+// The kernel has the size 3, and a page with 8 bytes. Each call makes the file longer than that.
+TEST_P(KernelRules, ExtensionsExceptCopiesClearTheTailSinceLinux73) {
+  const int source = open("/d/y");
+  uint64_t inode = 30;
+  for (Syscall call :
+       {Syscall{.kind = kWrite, .offset = 2 * kPage, .data = "far"},
+        Syscall{.kind = kWrite, .offset = 100, .data = "near"}, Syscall{.kind = kAllocate, .size = 2 * kPage},
+        Syscall{.kind = kCopy, .file = source, .offset = 2 * kPage, .size = kPage}}) {
+    const std::string name = std::to_string(++inode);
+    SCOPED_TRACE(name);
+    names_[name] = inode;
+    content_ = "old";
+    const int file = open("/d/" + name);
+    content_ = "old, new";
+    EXPECT_EQ("old", read(file, 0, 8));
+    (call.kind == kCopy ? call.to_file : call.file) = file;
+    EXPECT_EQ(0, run(call).error);
+    const bool clears = kernel_->is_since(7, 3) && call.kind != kCopy;
+    EXPECT_EQ(clears ? std::string("old\0\0\0\0\0", 8) : "old, new", read(file, 0, 8));
+  }
+}
+
+TEST_P(KernelRules, AWriteBackClearsTheTailSinceLinux617) {
+  content_ = "old";
+  const int file = open("/d/x");
+  content_ = "old, new";
+  store(file, 0, "O");
+  run({.kind = kFsync, .file = file});
+  EXPECT_EQ("0+3", writes());
+  run(notice_of_size(kX, 8));
+  EXPECT_EQ(kernel_->is_since(6, 17) ? std::string("Old\0\0\0\0\0", 8) : "Old, new", read(file, 0, 8));
+}
+
+TEST_P(KernelRules, ATruncationToTheCachedSizeKeepsTheTail) {
+  content_ = "old";
+  const int file = open("/d/x");
+  content_ = "old, cut";
+  EXPECT_EQ("old", read(file, 0, 8));
+  run({.kind = kTruncate, .file = file, .size = 3});
+  content_ = "old, new";
+  run(notice_of_size(kX, 8));
+  EXPECT_EQ("old, cut", read(file, 0, 8));
+}
+
+TEST_P(KernelRules, BytesStoredPastTheEndAreWrittenIfTheFileGrowsFirst) {
+  if (kernel_->is_model()) GTEST_SKIP() << "its programs do not store past the end";
+  content_ = "old";
+  const int file = open("/d/x");
+  store(file, 3, "past");
+  content_ = "old, new";
+  run(notice_of_size(kX, 8));
+  run({.kind = kFsync, .file = file});
+  EXPECT_EQ(std::string("oldpast\0", 8), content_);
 }
 
 // ---- pages
 
-TEST_F(KernelRules, PagesWaitForTheirReadOnly) {
-  start();
-  SimKernel::FilePtr file = open("/d/x");
-  hold(FUSE_READ);
-  auto reading = begin(kernel().read(file, 8192, 100));
-  EXPECT_TRUE(invalidate(20, -1, 0)->has_value());
-  EXPECT_TRUE(invalidate(20, 0, 8192)->has_value());
-  Notified all = invalidate(20, 0, 0);
-  EXPECT_FALSE(all->has_value());
-  let_go();
-  EXPECT_TRUE(all->has_value());
-  EXPECT_TRUE(reading->has_value());
+TEST_P(KernelRules, PagesWaitForTheirReadOnly) {
+  const int file = open("/d/x");
+  const auto [reading, request] = begin_until(FUSE_READ, {.kind = kRead, .file = file, .offset = 2 * kPage, .size = 9});
+  run(drop_attributes(kX));
+  run(drop_pages(kX, 0, 2 * kPage));
+  const Call all = begin(drop_pages(kX));
+  EXPECT_TRUE(waits(all));
+  answer(request);
+  finish(all);
+  finish(reading);
 }
 
-TEST_F(KernelRules, PagesWaitForAWriteOfAPartOnly) {
-  start();
-  SimKernel::FilePtr file = open("/d/x");
-  hold(FUSE_WRITE);
-  auto whole = begin(kernel().write(file, 0, std::string(8192, 'a')));
-  EXPECT_TRUE(invalidate(20, 0, 0)->has_value());
-  let_go();
-  hold(FUSE_WRITE);
-  auto part = begin(kernel().write(file, 8192, std::string(100, 'a')));
-  EXPECT_TRUE(invalidate(20, 0, 8192)->has_value());
-  Notified all = invalidate(20, 0, 0);
-  EXPECT_FALSE(all->has_value());
-  let_go();
-  EXPECT_TRUE(all->has_value());
-  EXPECT_TRUE(whole->has_value() && part->has_value());
-}
-
-TEST_F(KernelRules, ADirtyPageIsWrittenAndWaitedFor) {
-  start();
-  SimKernel::FilePtr file = open("/d/x");
-  EXPECT_EQ(0, run(kernel().store(file, 100, "dirty")));
-  hold(FUSE_WRITE);
-  EXPECT_TRUE(invalidate(20, -1, 0)->has_value());
-  Notified all = invalidate(20, 0, 0);
-  EXPECT_FALSE(all->has_value());
-  ASSERT_EQ(1u, held_.size());
-  fuse_write_in write{};
-  std::memcpy(&write, held_.front().body.data(), sizeof write);
-  EXPECT_EQ(FUSE_WRITE_CACHE, write.write_flags);
-  EXPECT_EQ(4096u, write.size);
-  let_go();
-  EXPECT_TRUE(all->has_value());
+TEST_P(KernelRules, PagesWaitForAWriteOfAPartOnly) {
+  const int file = open("/d/x");
+  const auto [whole, first] =
+      begin_until(FUSE_WRITE, {.kind = kWrite, .file = file, .data = std::string(2 * kPage, 'a')});
+  run(drop_pages(kX));
+  answer(first);
+  finish(whole);
+  const auto [part, second] = begin_until(FUSE_WRITE, {.kind = kWrite, .file = file, .offset = 2 * kPage, .data = "a"});
+  run(drop_pages(kX, 0, 2 * kPage));
+  const Call all = begin(drop_pages(kX));
+  EXPECT_TRUE(waits(all));
+  answer(second);
+  finish(all);
+  finish(part);
 }
 
 // While the notification waits for a page, another READ fills one that it has already passed.
-TEST_F(KernelRules, APageBehindTheCursorStays) {
-  start();
-  SimKernel::FilePtr file = open("/d/x");
-  hold(FUSE_READ);
-  (void)begin(kernel().read(file, 8192, 100));
-  std::vector<Request> first = std::exchange(held_, {});
-  Notified all = invalidate(20, 0, 0);
-  EXPECT_FALSE(all->has_value());
-  hold(0);
-  EXPECT_EQ(std::string(10, 'x'), run(kernel().read(file, 0, 10)).value);
-  letter_ = 'n';
-  for (const Request& request : first)
+TEST_P(KernelRules, APageBehindTheCursorStays) {
+  const int file = open("/d/x");
+  const auto [reading, request] = begin_until(FUSE_READ, {.kind = kRead, .file = file, .offset = 4 * kPage, .size = 9});
+  const Call all = begin(drop_pages(kX));
+  EXPECT_TRUE(waits(all));
+  EXPECT_EQ("x", read(file, 0, 1));
+  content_.assign(content_.size(), 'n');
+  answer(request);
+  finish(all);
+  finish(reading);
+  EXPECT_EQ("x", read(file, 0, 1));
+  EXPECT_EQ("n", read(file, 4 * kPage, 1));
+}
+
+TEST_P(KernelRules, AWriteIsSplitAfterAPartialFirstPageAndAfter256Pages) {
+  const int file = open("/d/x");
+  run({.kind = kWrite, .file = file, .offset = kPage - 10, .data = std::string(10 + 257 * kPage, 'a')});
+  EXPECT_EQ("4086+10 4096+1048576 1052672+4096", writes());
+}
+
+// Linux 6.18 and the model read the page again after the error, and 7.3 does not. Other versions were not measured.
+TEST_P(KernelRules, AWriteIsVisibleAlthoughItFails) {
+  const int file = open("/d/x");
+  EXPECT_EQ("x", read(file, 0, 1));
+  const auto [writing, request] = begin_until(FUSE_WRITE, {.kind = kWrite, .file = file, .data = "a"});
+  EXPECT_EQ("a", read(file, 0, 1));
+  refuse(request, EDQUOT);
+  EXPECT_EQ(EDQUOT, finish(writing).error);
+  if (kernel_->is_since(6, 19) && !kernel_->is_since(7, 3)) return;
+  EXPECT_EQ(kernel_->is_since(7, 3) && !kernel_->is_model() ? "a" : "x", read(file, 0, 1));
+}
+
+TEST_P(KernelRules, AFailedWriteWithODirectPastTheEndTruncatesToTheCachedSize) {
+  const int file = open("/d/x", O_RDWR | O_DIRECT);
+  content_.resize(12 * kPage, 'n');
+  const auto [writing, request] =
+      begin_until(FUSE_WRITE, {.kind = kWrite, .file = file, .offset = 11 * kPage, .data = "a"});
+  refuse(request, EDQUOT);
+  EXPECT_EQ(EDQUOT, finish(writing).error);
+  EXPECT_EQ(10 * kPage, content_.size());
+}
+
+// ---- dirty pages
+
+TEST_P(KernelRules, ADirtyPageIsWrittenAndWaitedFor) {
+  const int file = open("/d/x");
+  store(file, 100, "dirty");
+  run(drop_attributes(kX));
+  EXPECT_EQ("", writes());
+  const auto [all, request] = begin_until(FUSE_WRITE, drop_pages(kX));
+  EXPECT_TRUE(waits(all));
+  EXPECT_EQ(FUSE_WRITE_CACHE, request.as<fuse_write_in>().write_flags);
+  EXPECT_EQ("0+4096", writes());
+  answer(request);
+  finish(all);
+}
+
+TEST_P(KernelRules, ATruncationHoldsDirtyPagesBackAndDiscardsThosePastItsEnd) {
+  const int file = open("/d/x");
+  store(file, 0, "stays");
+  store(file, 5 * kPage, "goes");
+  const auto [cut, setattr] = begin_until(FUSE_SETATTR, {.kind = kTruncate, .file = file, .size = 2 * kPage});
+  const Call all = begin(drop_pages(kX));
+  EXPECT_TRUE(waits(all));
+  EXPECT_EQ("", writes());
+  answer(setattr);
+  finish(cut);
+  finish(all);
+  EXPECT_EQ("0+4096", writes());
+}
+
+TEST_P(KernelRules, ATruncationWaitsForAWriteBack) {
+  const int file = open("/d/x");
+  store(file, 0, "dirty");
+  const auto [all, write] = begin_until(FUSE_WRITE, drop_pages(kX));
+  const Call cut = begin({.kind = kTruncate, .file = file, .size = 2 * kPage});
+  EXPECT_EQ(0u, asked(FUSE_SETATTR));
+  answer(write);
+  finish(all);
+  EXPECT_EQ(0, finish(cut).error);
+}
+
+TEST_P(KernelRules, AnOpenThatTruncatesHoldsNoDirtyPagesBack) {
+  const int file = open("/d/x");
+  store(file, 0, "dirty");
+  const auto [opening, request] = begin_until(FUSE_OPEN, {.kind = kOpen, .path = "/d/x", .flags = O_RDWR | O_TRUNC});
+  run(drop_pages(kX));
+  EXPECT_EQ("0+4096", writes());
+  answer(request);
+  finish(opening);
+}
+
+TEST_P(KernelRules, OtherCallsNeitherWriteDirtyPagesNorHoldThemBack) {
+  const int file = open("/d/x");
+  const std::pair<uint32_t, Syscall> calls[] = {{FUSE_SETATTR, {.kind = kChmod, .path = "/d/x"}},
+                                                {FUSE_FALLOCATE, {.kind = kAllocate, .file = file, .size = 9 * kPage}}};
+  for (const auto& [opcode, call] : calls) {
+    SCOPED_TRACE(opcode);
+    store(file, 0, "dirty");
+    const size_t before = asked(FUSE_WRITE);
+    const auto [caller, request] = begin_until(opcode, call);
+    EXPECT_EQ(before, asked(FUSE_WRITE));
+    run(drop_pages(kX));
+    EXPECT_EQ(before + 1, asked(FUSE_WRITE));
     answer(request);
-  go();
-  EXPECT_TRUE(all->has_value());
-  EXPECT_EQ(std::string(10, 'x'), run(kernel().read(file, 0, 10)).value);
-  EXPECT_EQ(std::string(10, 'n'), run(kernel().read(file, 8192, 10)).value);
+    finish(caller);
+  }
 }
 
-TEST_F(KernelRules, AppendGoesWhereTheKernelBelievesTheEndToBe) {
-  start();
-  SimKernel::FilePtr file = open("/d/x", O_RDWR | O_APPEND);
-  size_ = 50'000;
-  EXPECT_EQ(0, invalidate(20, -1, 0)->value());
-  hold(FUSE_WRITE);
-  (void)begin(kernel().write(file, 0, "more"));
-  ASSERT_EQ(1u, held_.size());
-  fuse_write_in write{};
-  std::memcpy(&write, held_.front().body.data(), sizeof write);
-  EXPECT_EQ(40'960u, write.offset);
-  let_go();
+TEST_P(KernelRules, AHoleFirstWritesAllDirtyPagesFromItsOffsetOn) {
+  const int file = open("/d/x");
+  for (const uint64_t page : {0, 2, 4})
+    store(file, page * kPage, "dirty");
+  const int punch = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+  const auto [punching, request] =
+      begin_until(FUSE_FALLOCATE, {.kind = kAllocate, .file = file, .flags = punch, .offset = 2 * kPage, .size = 9});
+  EXPECT_EQ("8192+4096 16384+4096", writes());
+  answer(request);
+  finish(punching);
 }
 
-// Linux from July to September 2026.
-TEST_F(KernelRules, WhatWaitsForAnExecveThatClosesFilesHangs) {
-  start();
-  SimKernel::FilePtr file = open("/d/x");
-  hold(FUSE_FLUSH);
-  auto closed = begin(kernel().close(file));
-  ASSERT_EQ(1u, held_.size());
-  int thread = static_cast<int>(held_.front().head.pid);
-  EXPECT_NE("", kernel().about(thread, "status"));
-  EXPECT_EQ(kernel().about(0, "uid_map"), kernel().about(thread, "uid_map"));
-  EXPECT_EQ("", kernel().hangs());
-  kernel().about(thread, "stat");
-  EXPECT_NE("", kernel().hangs());
-  let_go();
-  EXPECT_TRUE(closed->has_value());
+TEST_P(KernelRules, ACopyFirstWritesAllDirtyPagesOfBothFilesFromItsOffsetOn) {
+  const int from = open("/d/x");
+  const int to = open("/d/y");
+  for (const uint64_t page : {0, 2, 6})
+    store(from, page * kPage, "dirty");
+  for (const uint64_t page : {1, 3, 8})
+    store(to, page * kPage, "dirty");
+  const auto [copying, request] = begin_until(
+      FUSE_COPY_FILE_RANGE, {.kind = kCopy, .file = from, .to_file = to, .offset = 2 * kPage, .size = 2 * kPage});
+  EXPECT_EQ("8192+4096 24576+4096 12288+4096 32768+4096", writes());
+  answer(request);
+  finish(copying);
 }
 
 }  // namespace

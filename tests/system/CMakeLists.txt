@@ -32,6 +32,14 @@ cairn_test(fuse_memory_test
   NEEDS memory_mount)
 cairn_long_test(fuse_memory_long_test PROGRAM fuse_memory_test SOURCE fuse_recall_test.cc LABELS system NEEDS memory_mount)
 
+# Linux must follow the same rules as its model.
+cairn_test(linux_rules_test
+  SOURCES
+    ../sim/kernel_rules_test.cc
+    ../support/kernel_rules/fixture.cc
+    linux_kernel.cc
+  LABELS system ci)
+
 # These use a complete local cluster of real processes (local_cluster.py): bad input, access control, faults, real
 # tools, and a short run under the sanitizers.
 cairn_system_test(bad_input_test bad_input_test.py LABELS ci)
@@ -91,7 +99,7 @@ cairn_system_test(endurance_test endurance_test.py LABELS long READS deploy/exam
 # all data.
 cairn_system_test(apps_test apps_test.py LABELS ci)
 # Several mounts on Debian 12's own kernel, in a virtual machine.
-cairn_system_test(old_kernel_test old_kernel_test.py LABELS long)
+cairn_system_test(old_kernel_test old_kernel_test.py LABELS long NEEDS linux_rules_test)
 # The recipe for LUKS, and a boot with disks that are unlocked late, in a virtual machine.
 cairn_system_test(encrypted_disks_test encrypted_disks_test.py LABELS long READS deploy docs/encrypted-disks.md)
 # What older kernels lack is hidden from the programs.

@@ -1,4 +1,4 @@
-"""Runs coherence_test and parts of restart_test and hold_test on Debian 12's own kernel (6.1) in a virtual machine: QEMU with the
+"""Runs linux_rules_test, coherence_test and parts of restart_test and hold_test on Debian 12's own kernel (6.1) in a virtual machine: QEMU with the
 kernel from its package, and this machine's files, read-only, below a layer in memory. Needs `deploy/install-deps.sh
 --long`. It is slow, because the processor is emulated. CAIRN_KVM=1 uses hardware virtualization, which does not work
 inside every virtual machine.
@@ -16,7 +16,7 @@ import sys
 import tempfile
 import time
 
-from support.hosts import cached
+from support.hosts import BUILD, cached
 
 ROOT = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 SYSTEM = os.path.join(ROOT, "tests", "system")
@@ -24,6 +24,7 @@ MODULES = ["virtio_pci", "virtio_console", "9pnet_virtio", "9p", "overlay", "fus
 MEMORY = "6144"
 LONGEST = 5400  # seconds until the virtual machine counts as hanging
 COMMANDS = [
+    [f"{BUILD}/tests/linux_rules_test", "--gtest_brief=1"],
     ["python3", f"{SYSTEM}/coherence_test.py"],
     ["python3", f"{SYSTEM}/restart_test.py", "open_files_stay", "accepted_writes_stay_while_no_server_has_them",
      "a_hanging_process_is_replaced", "a_request_that_crashes_two_processes_is_dropped"],
