@@ -24,6 +24,7 @@ cairn_library(fuse
     caches/kernel_inodes.cc
     kernel_mount.cc
     caches/kernel_pages.cc
+    caches/kernel_size.cc
     loop_watch.cc
     caches/moved_name.cc
     caches/name_recalls.cc

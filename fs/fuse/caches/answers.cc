@@ -13,8 +13,8 @@ bool Answers::grows_by_notices(const KernelInode& inode, const Attributes& attri
 Answers::Told Answers::to_tell(const KernelInode& directory, const KernelInode& inode, const Attributes& attributes,
                                EntryTimes allowed) {
   Told told{.attributes = attributes, .times = {.attributes = inode.attribute_time(allowed.attributes)}};
-  if (inode.setattr_before(attributes.size) || inode.link_before(attributes.size) ||
-      (inode.may_end_before(attributes.size) && grows_by_notices(inode, attributes)))
+  if (inode.late_before(attributes.size) ||
+      (inode.size().may_end_before(attributes.size) && grows_by_notices(inode, attributes)))
     told.times.attributes = Duration::zero();
   // The names of a file with many links are not all stored, so a recall must wait for their timeouts.
   const bool has_many = attributes.type != FileType::kDirectory && attributes.nlink > KernelInode::kEarlierNamesMax + 1;
@@ -25,7 +25,7 @@ Answers::Told Answers::to_tell(const KernelInode& directory, const KernelInode& 
   // zeros when the file grows again. So it is sent the size that it already has. This does no harm: with a timeout of 0
   // it asks for the attributes before it uses them.
   bool keeps_size = told.times.attributes <= Duration::zero() && attributes.type == FileType::kRegular;
-  if (keeps_size && inode.size()) told.attributes.size = *inode.size();
+  if (keeps_size) told.attributes.size = inode.size().last().value_or(attributes.size);
   return told;
 }
 

@@ -22,13 +22,9 @@ void KernelInode::forgotten() {
   record_.erase();
   drop_inherited_ = false;
   attributes_until_ = {};
-  size_.reset();
-  size_min_ = UINT64_MAX;
-  extender_.reset();
-  read_end_ = cleared_end_ = 0;
+  size_.forgotten();
   owners_ = {};
   pages_ = 0;
-  mapping_handles_ = 0;
   if (DirectoryNames* names = all_.names_in(parent_)) {
     names->erase(name_, id_);
     names->forgotten(id_);
@@ -58,11 +54,7 @@ Duration KernelInode::attribute_time(Duration allowed) const {
 
 void KernelInode::told(const Attributes& attributes, Duration time) {
   if (lookups_ == 0) return;  // the kernel has forgotten it since it asked
-  size_ = attributes.size;
-  size_min_ = std::min(size_min_, attributes.size);
-  size_max_ = std::max(size_max_, attributes.size);
-  // If the kernel already has this size, its last page keeps the data past the size.
-  read_end_ = std::min(read_end_, all_.pages_.whole_pages({0, attributes.size}).end);
+  size_.told(attributes.size, all_.pages_);
   permissions_told(attributes);
   if (attributes.type == FileType::kDirectory) directory().told = attributes;
   if (directory_ && attributes.nlink > 0 && !lookup_error()) directory_->may_be_lost = false;
@@ -106,82 +98,8 @@ std::optional<ErrorCode> KernelInode::lookup_error() const {
   return failed ? std::optional(directory_->lookup_error) : std::nullopt;
 }
 
-void KernelInode::size_told(uint64_t size) {
-  const bool clears_tail = size == 0 || size < size_min_;
-  if (clears_tail) read_end_ = std::min(read_end_, size);
-  size_ = size_min_ = size;
-  extender_.reset();
-  size_max_ = std::max(size_max_, size);
-  keep();
-}
-
-void KernelInode::size_written(uint64_t end, int thread) {
-  const bool extends = end > size_min_;
-  size_min_ = std::max(size_min_, end);
-  size_max_ = std::max(size_max_, end);
-  if (size_ && end > *size_) size_told(end);
-  if (extends) extender_ = thread;
-}
-
-bool KernelInode::is_being_written_to(uint64_t size, int thread) const {
-  return extender_ && size == size_min_ && (thread == 0 || thread != *extender_);
-}
-
-void KernelInode::read_ended(uint64_t end) {
-  size_min_ = std::min(size_min_, end);
-  // Such a READ can only lower the kernel's size. That size is in doubt if the kernel may have ignored a smaller one.
-  if (end < size_max_ || size_ != size_max_) size_.reset();
-  keep();
-}
-
-// The kernel reads no page past its size, so only the highest one can be its last.
-void KernelInode::read_up_to(uint64_t end) {
-  if (end <= std::max(size_min_, read_end_)) return;
-  read_end_ = end;
-  keep();
-}
-
-void KernelInode::tail_cleared(uint64_t end) {
-  if (size_min_ < std::min(end, read_end_)) cleared_end_ = read_end_;
-}
-
-void KernelInode::cleared_page_dropped(uint64_t end) {
-  if (cleared_end_ == end) cleared_end_ = 0;
-  keep();
-}
-
-void KernelInode::o_direct_write_ended(TimePoint began, bool failed) {
-  has_o_direct_ = true;
-  if (failed) o_direct_failed_ = all_.clock_.now();
-  if (began <= o_direct_failed_) rollback_until_ = all_.clock_.now() + kRollbackWithin;
-}
-
-bool KernelInode::take_o_direct_failure() {
-  return all_.clock_.now() < std::exchange(rollback_until_, {});
-}
-
-void KernelInode::linked(InodeId directory) {
-  link_ = {.directory = directory, .until = all_.late_answer()};
-}
-
-std::optional<KernelInode::Link> KernelInode::link_before(uint64_t size) const {
-  const bool another = size_ && *size_ != size;
-  return another && all_.clock_.now() < link_.until ? std::optional(link_) : std::nullopt;
-}
-
-void KernelInode::setattr_answered(uint64_t size) {
-  setattr_ = {.size = size, .until = all_.late_answer()};
-}
-
-void KernelInode::size_will_be_replaced() {
-  setattr_applied();
-  size_max_ = size_.value_or(size_min_);
-}
-
-std::optional<KernelInode::Setattr> KernelInode::setattr_before(uint64_t size) const {
-  const bool may_be_mapped = mapping_handles_ > 0 || mapping_opens_ > 0;
-  const bool must_wait = may_be_mapped && setattr_.size < size && all_.clock_.now() < setattr_.until;
-  return must_wait ? std::optional(setattr_) : std::nullopt;
+std::optional<LateAnswer> KernelInode::late_before(uint64_t size) const {
+  return size_.late_before(size, mapping_handles_ > 0, all_.clock_.now());
 }
 
 // ---------------------------------------------------------------- its owner
@@ -206,13 +124,9 @@ void KernelInode::permissions_told(const Attributes& attributes) {
 }
 
 void KernelInode::owner_applied() {
-  if ((owners_.known() && !owners_.mode_in_doubt) || all_.clock_.now() < old_owner_until_) return;
+  if ((owners_.known() && !owners_.mode_in_doubt) || all_.clock_.now() < owners_.late.until) return;
   owners_ = {.last = owners_.last, .mode = owners_.mode};
   keep();
-}
-
-void KernelInode::owner_applied_late() {
-  old_owner_until_ = all_.late_answer();
 }
 
 // ---------------------------------------------------------------- its name
@@ -372,7 +286,9 @@ KernelInode::Dropping::~Dropping() {
 }
 
 void KernelInode::pages_dropped(Moment given_last) {
-  if (pages_ == given_last) pages_ = read_end_ = 0;
+  if (pages_ != given_last) return;
+  pages_ = 0;
+  size_.pages_dropped();
 }
 
 PageTraffic& KernelInode::traffic() {
@@ -440,14 +356,14 @@ void KernelInode::keep() {
                        .mode = owners_.mode,
                        .type = static_cast<uint8_t>(type_)};
   if (may_have_pages()) kept.flags |= KeptKernelInode::kPages;
-  const bool has_unknown_tail = cleared_end_ != 0 || (size_min_ != 0 && read_end_ > size_min_);
-  if (dropping() || has_unknown_tail) kept.flags |= KeptKernelInode::kDropping;
+  if (dropping() || size_.has_hidden_tail()) kept.flags |= KeptKernelInode::kDropping;
   if (owners_.known()) kept.flags |= KeptKernelInode::kOwnerKnown;
   if (!owners_.mode_in_doubt) kept.flags |= KeptKernelInode::kModeKnown;
   if (directory_ && directory_->may_be_lost) kept.flags |= KeptKernelInode::kMayBeLost;
   if (covers_a_name()) kept.flags |= KeptKernelInode::kCoversName;
   if (is_directory()) return all_.memory_->put(record_, kept, std::string(bytes_of_record(parent_.value)) + name_);
-  all_.memory_->put(record_, kept, may_have_pages() && size_ ? bytes_of_record(*size_) : std::string_view());
+  const std::optional<uint64_t> size = may_have_pages() ? size_.last() : std::nullopt;
+  all_.memory_->put(record_, kept, size ? bytes_of_record(*size) : std::string_view());
 }
 
 void KernelInode::restore(const KeptKernelInode& kept, std::string_view tail) {
@@ -464,9 +380,7 @@ void KernelInode::restore(const KeptKernelInode& kept, std::string_view tail) {
   if ((kept.flags & KeptKernelInode::kCoversName) != 0)
     covers_name_until_ = all_.clock_.now() + kNameTime + kTakenWithin;
   mapping_handles_ = kept.mapping_handles;
-  size_min_ = 0;
-  if (!is_directory() && !tail.empty()) size_ = take_from_record<uint64_t>(tail);
-  size_max_ = size_.value_or(0);
+  size_ = KernelSize(is_directory() || tail.empty() ? std::nullopt : std::optional(take_from_record<uint64_t>(tail)));
   if (!is_directory()) return;
   parent_ = InodeId(take_from_record<uint64_t>(tail));
   name_ = tail;

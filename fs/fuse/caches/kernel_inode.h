@@ -21,6 +21,7 @@
 #include "common/runtime/clock.h"
 #include "fs/client/state/state_memory.h"
 #include "fs/fuse/caches/directory_names.h"
+#include "fs/fuse/caches/kernel_size.h"
 #include "fs/fuse/caches/page_traffic.h"
 
 namespace cairn {
@@ -79,66 +80,15 @@ class KernelInode {
   void lookup_failed(ErrorCode error);
   std::optional<ErrorCode> lookup_error() const;
 
-  // The size that the kernel uses, as far as known: the last one that it received, or the end of a later write. None if
-  // a READ that returned less than requested may have lowered the size.
-  std::optional<uint64_t> size() const { return size_; }
-  // The kernel gets this size in a way that it never ignores.
-  void size_told(uint64_t size);
-  // A call of `thread` has written up to `end`. The kernel takes that size only when the whole call ends.
-  void size_written(uint64_t end, int thread);
-  // Whether another thread than `thread` has extended the file to `size`, in a call that may still run.
-  bool is_being_written_to(uint64_t size, int thread) const;
-  // A READ has returned less than requested, up to `end`.
-  void read_ended(uint64_t end);
-  // Whether the kernel's size may be smaller, because it may have ignored answers.
-  bool may_end_before(uint64_t size) const { return extending_ || size_min_ < size; }
-  uint64_t size_min() const { return size_min_; }
-  // The kernel reads whole pages, so its last one may have data that other mounts have written past its size. Recent
-  // kernels replace that data with zeros when they extend the file, or write the page back.
-  // A READ returns data up to `end`.
-  void read_up_to(uint64_t end);
-  // The kernel clears its last page from its size on, if that is below `end`.
-  void tail_cleared(uint64_t end);
-  // The end of the data that the kernel may have cleared; 0: none. That page must be dropped.
-  uint64_t cleared_end() const { return cleared_end_; }
-  void cleared_page_dropped(uint64_t end);
-  // A notice of SizeNotices is under way.
-  bool extending() const { return extending_; }
-  void set_extending(bool extending) { extending_ = extending; }
-  // An answer to a LINK in `directory` was sent. The kernel applies the size in it even if it has received a newer one
-  // since, and then fills the rest of the last page with zeros. So it must not receive another size until it has
-  // applied that answer.
-  struct Link {
-    InodeId directory;
-    TimePoint until{};  // it has applied the answer by then
-    bool operator==(const Link&) const = default;
-  };
-  void linked(InodeId directory);
-  // The LINK that the kernel must apply before it may receive `size`; none if it may receive `size` now.
-  std::optional<Link> link_before(uint64_t size) const;
-  void link_applied(const Link& link) { link_ = link_ == link ? Link() : link_; }
-  // The same holds for an answer to SETATTR, after which the kernel discards what mappings have stored past the size.
-  struct Setattr {
-    uint64_t size = 0;
-    TimePoint until{};
-  };
-  void setattr_answered(uint64_t size);
-  // A request that needs the inode's lock has arrived.
-  void setattr_applied() { setattr_ = {}; }
-  // A SETATTR or LINK has arrived.
-  void size_will_be_replaced();
-  // The largest size that the kernel has had since the last of these two requests.
-  uint64_t size_max() const { return size_max_; }
-  // The answer that the kernel must apply before it may receive `size`; none if the file cannot be mapped for writing.
-  std::optional<Setattr> setattr_before(uint64_t size) const;
-
-  // If a write with O_DIRECT fails past the kernel's size, the kernel truncates the file to that size: a rollback.
-  void used_with_o_direct() { has_o_direct_ = true; }
-  bool has_o_direct() const { return has_o_direct_; }
-  // A WRITE with O_DIRECT is answered. The parts of a large write run in parallel, and the rollback follows the last.
-  void o_direct_write_ended(TimePoint began, bool failed);
-  // Whether such a write has failed a moment ago. True only once.
-  bool take_o_direct_failure();
+  const KernelSize& size() const { return size_; }
+  // Passes an event to the size, as in `report(&KernelSize::set, 0)`, and keeps the effect for the next process.
+  void report(auto event, const auto&... arguments) {
+    const std::pair before(size_.last(), size_.has_hidden_tail());
+    (size_.*event)(arguments...);
+    if (before != std::pair(size_.last(), size_.has_hidden_tail())) keep();
+  }
+  std::optional<LateAnswer> late_before(uint64_t size) const;
+  bool take_o_direct_failure(TimePoint now) { return size_.take_o_direct_failure(now); }
 
   // ---------------------------------------------------------------- its owner
 
@@ -151,6 +101,7 @@ class KernelInode {
     std::vector<Ownership> earlier;  // the others that the kernel may still have
     uint16_t mode = 0;               // in the newest answer
     bool mode_in_doubt = false;      // the kernel may still have another mode
+    LateAnswer late;                 // it may bring back an old owner
     bool known() const { return last && earlier.empty() && !incomplete; }
   };
   const Owners& owners() const { return owners_; }
@@ -158,8 +109,8 @@ class KernelInode {
   bool has_permissions_of(const Attributes& attributes) const;
   // The newest answer was to a SETATTR. The kernel never ignores these.
   void owner_applied();
-  // The same for an answer to LINK, or to a CREATE that found the file. But the kernel may apply it after a newer one.
-  void owner_applied_late();
+  // The same for a CREATE that found the file. But that takes no lock, so the kernel may apply it after a newer answer.
+  void owner_applied_late(LateAnswer answer) { owners_.late = answer; }
 
   // ---------------------------------------------------------------- its name
 
@@ -225,21 +176,10 @@ class KernelInode {
 
   // ---------------------------------------------------------------- a file's pages
 
-  // Handles that are open for reading and writing. Their programs may change pages through a mapping, which the kernel
-  // reports later.
+  // Handles that are open, or being opened, for reading and writing. Their programs may change pages through a mapping,
+  // which the kernel reports later. If the mount's process dies during an open, the next one may count it twice.
   void opened_for_mapping();
   void closed_for_mapping();
-  // Exists while such a handle is being opened, so that setattr_before() already protects the handle's stores.
-  class OpeningForMapping {
-   public:
-    explicit OpeningForMapping(KernelInode& inode) : inode_(inode) { ++inode_.mapping_opens_; }
-    ~OpeningForMapping() { --inode_.mapping_opens_; }
-    OpeningForMapping(const OpeningForMapping&) = delete;
-    OpeningForMapping& operator=(const OpeningForMapping&) = delete;
-
-   private:
-    KernelInode& inode_;
-  };
   bool may_have_dirty_pages() const { return mapping_handles_ > 0 && may_have_pages(); }
   // A READ or WRITE: the kernel may have pages from now on.
   void pages_given();
@@ -282,8 +222,6 @@ class KernelInode {
   friend class InodeRecall;
   friend class OwnChange;
 
-  static constexpr Duration kRollbackWithin = std::chrono::seconds(10);
-
   struct Directory {
     Attributes told;  // the latest ones; inode 0: none
     DirectoryNames names;
@@ -325,26 +263,13 @@ class KernelInode {
   FileType type_ = FileType::kRegular;
   bool several_names_ = false;
   bool drop_inherited_ = false;
-  bool extending_ = false;
   bool copy_was_shared_ = false;
-  bool has_o_direct_ = false;
   uint32_t drops_ = 0;
-  std::optional<int> extender_;  // the thread whose write has raised `size_min_`; 0: one that /proc does not show
   Owners owners_;
-  TimePoint old_owner_until_{};  // answers with an old owner may be applied until then
   TimePoint attributes_until_{};
-  TimePoint o_direct_failed_{};
-  TimePoint rollback_until_{};
-  Link link_;  // the latest one
-  Setattr setattr_;
-  std::optional<uint64_t> size_;
-  uint64_t size_min_ = UINT64_MAX;  // the kernel's size is at least this; it always applies the first answer
-  uint64_t size_max_ = 0;
-  uint64_t read_end_ = 0;           // the highest end of a READ past `size_min_`
-  uint64_t cleared_end_ = 0;
+  KernelSize size_;
   Moment pages_ = 0;
   uint32_t mapping_handles_ = 0;
-  uint32_t mapping_opens_ = 0;  // not kept for the mount's next process, which gets these requests again
   InodeId parent_;
   std::string name_;
   TimePoint unlisted_until_{};

@@ -28,10 +28,10 @@ void KernelInodes::keep_in(StateMemory& memory) {
   memory_ = &memory;
 }
 
-TimePoint KernelInodes::late_answer() {
+LateAnswer KernelInodes::late_answer(uint64_t size, InodeId directory) {
   const TimePoint until = clock_.now() + KernelInode::kTakenWithin;
   if (memory_) memory_->note_late_answer(until);
-  return until;
+  return {.size = size, .until = until, .directory = directory};
 }
 
 void KernelInodes::set_root(InodeId root) {

@@ -59,6 +59,8 @@ class KernelInodes {
   void allow_long_names(bool read_only) { long_names_ = read_only ? LongNames::kEverywhere : LongNames::kInSnapshots; }
   // No timeout of a name runs longer.
   TimePoint all_names_until() const { return all_names_until_; }
+  // Call it before sending such an answer, so that the mount's next process waits for the answer, too.
+  LateAnswer late_answer(uint64_t size, InodeId directory = {});
 
   // As long as it exists, no answer has a timeout.
   class RecallOfAll {
@@ -92,8 +94,6 @@ class KernelInodes {
   // Null if the kernel has no names there.
   DirectoryNames* names_in(InodeId directory);
   void noted_until(const KernelInode& inode, TimePoint until);
-  // For an answer that the kernel applies even after a newer one. Returns when the kernel has applied it.
-  TimePoint late_answer();
   void released(KernelInode& inode);
   void drop_if_unused(KernelInode& inode);
   void used(KernelInode& inode);

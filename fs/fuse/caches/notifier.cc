@@ -144,7 +144,7 @@ Task<void> Notifier::drop_known(std::shared_ptr<std::vector<InodeId>> inodes) {
 }
 
 Task<void> Notifier::drop_pages_and_attributes(InodeRef inode) {
-  if (inode->extending()) {  // the recall may be for a truncation
+  if (inode->size().extending()) {  // the recall may be for a truncation
     const KernelInode::Dropping dropping(*inode);
     co_await sizes_.wait(inode);
   }
@@ -203,13 +203,13 @@ Task<void> Notifier::drop_moved(InodeId directory) {
   co_await names_.drop_old_name(inodes_.get(directory));
 }
 
-Task<void> Notifier::wait_for_link(InodeRef inode, KernelInode::Link link) {
+Task<void> Notifier::wait_until_applied(InodeRef inode, LateAnswer late) {
   UnderWay counted(*this);
   bool applied = false;
-  if (inode->parent() == link.directory)
-    applied = co_await names_.wait_for_lock(inodes_.get(link.directory), inode->name());
-  if (!applied) (void)co_await notifications_.tasks().sleep_until(link.until);
-  inode->link_applied(link);
+  if (late.directory && inode->parent() == late.directory)
+    applied = co_await names_.wait_for_lock(inodes_.get(late.directory), inode->name());
+  if (!applied) (void)co_await notifications_.tasks().sleep_until(late.until);
+  inode->report(&KernelSize::applied, late);
 }
 
 Task<bool> Notifier::let_go(std::vector<InodeId> inodes) {

@@ -59,8 +59,7 @@ class Notifier final : public KernelCaches {
   // See PageRecalls::read_may_begin().
   Task<void> read_may_begin(InodeRef inode, ByteRange range) { return pages_.read_may_begin(std::move(inode), range); }
 
-  // Waits until the kernel has applied the answer to that LINK.
-  Task<void> wait_for_link(InodeRef inode, KernelInode::Link link);
+  Task<void> wait_until_applied(InodeRef inode, LateAnswer late);
 
   SizeNotices& sizes() { return sizes_; }
   std::vector<InodeId> blocked_inodes() const { return notifications_.blocked_inodes(); }

@@ -3,28 +3,28 @@
 namespace cairn {
 
 Task<bool> SizeNotices::extend(InodeRef inode, uint64_t size) {
-  if (inode->extending() || under_way_ == kAtOnceMax) {
+  if (inode->size().extending() || under_way_ == kAtOnceMax) {
     co_await finished_.wait();
     co_return false;
   }
   if (notifications_.many_left()) co_return true;  // rely on the answer to GETATTR
   ++under_way_;
-  inode->set_extending(true);
-  const ByteRange added{inode->size_min(), kFileEnd};
-  inode->size_told(size);
+  inode->report(&KernelSize::set_extending, true);
+  const ByteRange added{inode->size().min(), kFileEnd};
+  inode->report(&KernelSize::set, size);
   // The size may include an unanswered write, in whose place the kernel's last page still has zeros.
   if (inode->traffic().written_directly()) co_await pages_.drop_range(inode, added);
   co_await send(inode, size);
-  inode->set_extending(false);
+  inode->report(&KernelSize::set_extending, false);
   --under_way_;
   finished_.notify_all();
   // If another mount has truncated the file meanwhile, the last page may now show zeros past the end.
-  if (inode->may_end_before(size)) (void)co_await pages_.drop_all(inode);
+  if (inode->size().may_end_before(size)) (void)co_await pages_.drop_all(inode);
   co_return true;
 }
 
 Task<void> SizeNotices::wait(InodeRef inode) {
-  while (inode->extending())
+  while (inode->size().extending())
     co_await finished_.wait();
 }
 

@@ -23,8 +23,8 @@ void give_bytes(Reply& reply, std::string_view value, size_t size) {
 
 // How often to repeat a change because the file's owner has changed meanwhile.
 constexpr int kOwnersMax = 10;
-// A third SETATTR has begun after the GETATTR that waits, so its size is new enough.
-constexpr int kAwaitedSetattrsMax = 2;
+// After two waits for late answers, a SETATTR has begun after the GETATTR that waits, so its size is new enough.
+constexpr int kLateWaitsMax = 2;
 
 // For a removed directory: the last attributes that the kernel received. Otherwise returns `error`.
 // A removed directory still needs attributes for fstat(2), and for each path walk that starts in it ("cd ..").
@@ -39,7 +39,7 @@ Result<AttributesView> last_ones(Mount& mount, InodeId inode, const Error& error
 
 // The kernel's rollback of a failed write looks like ftruncate(2). Without /proc, only the failure tells them apart.
 Task<bool> may_be_rollback(Mount& mount, InodeRef inode, int thread) {
-  const bool has_failed = inode->take_o_direct_failure();
+  const bool has_failed = inode->take_o_direct_failure(mount.clock.now());
   const std::string call = co_await system_call_of(mount, thread);
   co_return is_writing_by(call).value_or(has_failed);
 }
@@ -57,28 +57,26 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
   if (mount.moves.must_wait(reply.caller())) co_await mount.moves.wait_for_move(reply.caller());
   Result<AttributesView> view = co_await mount.file_system.get_attributes(inode);
   uint64_t end = kFileEnd;  // the size that a read needs, or 0 after a notice; later growth does not count
-  for (int setattrs = 0; view;) {
+  for (int waits = 0; view;) {
     InodeRef known = mount.inodes.get(inode);
-    const std::optional<KernelInode::Setattr> late = known->setattr_before(view->attributes.size);
-    if (late && setattrs == kAwaitedSetattrsMax) {
+    const KernelSize& kernel = known->size();
+    const std::optional<LateAnswer> late = known->late_before(view->attributes.size);
+    if (late && !late->directory && waits >= kLateWaitsMax) {
       view->attributes.size = late->size;
       view->valid_for = {};
     }
     const uint64_t size = view->attributes.size;
-    const bool may_lack_size = known->may_end_before(size) || known->is_being_written_to(size, reply.caller());
+    const bool may_lack_size = kernel.may_end_before(size) || kernel.is_being_written_to(size, reply.caller());
     const bool needs_notice = end > 0 && may_lack_size && mount.answers.grows_by_notices(*known, view->attributes);
     end = std::min(end, size);
-    if (known->cleared_end() != 0) {
+    if (kernel.cleared_end() != 0) {
       co_await drop_cleared_page(mount, known);  // a larger size would reveal its zeros
     } else if (late && size != late->size) {
-      const Result<void> slept = co_await mount.tasks.sleep_until(late->until);
-      if (!slept) break;
-      ++setattrs;
-    } else if (std::optional<KernelInode::Link> link = known->link_before(size)) {
-      co_await mount.notifier.wait_for_link(known, *link);
-    } else if (needs_notice || (needs_end && end > 0 && known->may_end_before(end))) {
+      co_await mount.notifier.wait_until_applied(known, *late);
+      ++waits;
+    } else if (needs_notice || (needs_end && end > 0 && kernel.may_end_before(end))) {
       const bool extended = co_await mount.notifier.sizes().extend(known, size);
-      if (extended && needs_notice && !known->may_end_before(size)) {
+      if (extended && needs_notice && !kernel.may_end_before(size)) {
         // The caller must not see a larger size than the kernel has. Without a timeout, the kernel learns nothing new.
         reply.attributes({.attributes = view->attributes});
         co_return;
@@ -99,12 +97,12 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
 
 Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Changes changes, Caller caller) {
   InodeRef inode = mount.inodes.get(id);
-  inode->size_will_be_replaced();
-  if (changes.size && changes.handle != 0 && inode->has_o_direct()) {
+  inode->report(&KernelSize::will_be_replaced);
+  if (changes.size && changes.handle != 0 && inode->size().has_o_direct()) {
     // A rollback would cut off what other mounts have written past the kernel's size. The kernel ignores this error.
     const bool refused = co_await may_be_rollback(mount, inode, reply.caller());
     if (refused) {
-      inode->read_ended(*changes.size);  // the kernel has not counted the parts that succeeded
+      inode->report(&KernelSize::may_end_at, *changes.size);  // the kernel has not counted the parts that succeeded
       reply.error(EIO);
       co_await mount.notifier.drop_pages(inode);
       co_return;
@@ -133,7 +131,7 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
     co_return;
   }
   // The notice that is under way gives the kernel a newer size, which this answer must not undo.
-  while (inode->extending()) {
+  while (inode->size().extending()) {
     co_await mount.notifier.sizes().wait(inode);
     Result<AttributesView> newer = view;
     if (!changes.size) newer = co_await mount.file_system.get_attributes(id);
@@ -141,10 +139,11 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
     view->valid_for = {};  // a recall may have passed
   }
   // The kernel truncates no page if it already has this size.
-  if (changes.size) inode->tail_cleared(kFileEnd);
-  if (changes.size && reply.wanted()) inode->size_told(view->attributes.size);
+  if (changes.size) inode->report(&KernelSize::tail_cleared, kFileEnd);
+  if (changes.size && reply.wanted()) inode->report(&KernelSize::set, view->attributes.size);
   // A truncation is exempt: a program that stores past the new end before the call returns races with itself.
-  if (!changes.size) inode->setattr_answered(view->attributes.size);
+  if (!changes.size && reply.wanted())
+    inode->report(&KernelSize::answered_late, mount.inodes.late_answer(view->attributes.size));
   // Before Linux 6.15, the kernel uses these attributes even if they were invalidated before it received them.
   if (!mount.channel.checks_setattr()) view->valid_for = {};
   if (mount.answers.attributes(reply, *view)) {
@@ -152,7 +151,7 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
   } else if (changes.size) {
     co_await mount.notifier.forget_pages(id);  // the call was interrupted, so the kernel has not truncated them
   }
-  if (inode->cleared_end() != 0) co_await drop_cleared_page(mount, inode);
+  co_await drop_cleared_page(mount, inode);
 }
 
 // ---------------------------------------------------------------- extended attributes

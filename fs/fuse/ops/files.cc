@@ -73,24 +73,21 @@ struct Made {
 
 Task<Result<FileSystem::Opened>> open_file(Mount& mount, InodeRef inode, int flags, bool kill_set_id, Caller caller) {
   const OpenFlagsFs how = open_flags(flags);
-  std::optional<KernelInode::OpeningForMapping> opening;
-  if (may_map(flags) && !how.truncate) {
-    opening.emplace(*inode);
-    // If a larger size has overtaken an answer to SETATTR, that answer could discard the first stores.
-    if (const std::optional<KernelInode::Setattr> late = inode->setattr_before(inode->size_max()))
-      (void)co_await mount.tasks.sleep_until(late->until);
-  }
   if (kill_set_id && how.truncate) {
     Result<void> dropped = co_await mount.privileges.drop_before_cut(inode, caller);
     if (!dropped) co_return dropped.error();
   }
+  if (may_map(flags)) inode->opened_for_mapping();  // already now, so that late_before() protects the first stores
+  // If a larger size has overtaken a late answer, that answer could discard these stores.
+  const std::optional<LateAnswer> late = inode->late_before(inode->size().max());
+  if (late && may_map(flags) && !how.truncate) co_await mount.notifier.wait_until_applied(inode, *late);
   Result<FileSystem::Opened> opened = co_await mount.file_system.open(inode->id(), how, caller.request);
   if (opened && how.truncate) {
     inode->attributes_change();
     co_await mount.notifier.sizes().wait(inode);
-    inode->size_told(0);
+    inode->report(&KernelSize::set, 0);
   }
-  if (opened && may_map(flags)) inode->opened_for_mapping();
+  if (!opened && may_map(flags)) inode->closed_for_mapping();
   co_return opened;
 }
 
@@ -125,7 +122,7 @@ Task<Result<Made>> open_found(Mount& mount, InodeId parent, std::string name, Cr
   Result<FileSystem::Opened> opened = co_await open_file(mount, inode, how.flags, how.kill_set_id, caller);
   if (!opened) co_return opened.failed_with(ErrorCode::kStale) ? Error(ErrorCode::kNotFound) : opened.error();
   // The kernel applies the answer to a CREATE even if a change has overtaken it.
-  inode->owner_applied_late();
+  inode->owner_applied_late(mount.inodes.late_answer(opened->attributes.size));
   co_return Made{.inode = inode, .entry = {.attributes = opened->attributes}, .handle = opened->handle};
 }
 
@@ -155,27 +152,44 @@ Task<void> undo_open(Mount& mount, InodeId id, uint64_t handle, int flags) {
 }
 
 // Writes dirty pages of a mapping, except for parts that were read before a WRITE changed them.
-Task<Result<void>> write_stored(Mount& mount, InodeRef inode, uint64_t handle, uint64_t offset, Buffer data) {
-  const ByteRange range{offset, offset + data.size()};
+Task<Result<void>> write_stored(Mount& mount, InodeRef inode, uint64_t handle, ByteRange range, Buffer data) {
+  if (mount.throttle.is_on()) co_await mount.throttle.write_back(inode->id(), data.size());
   for (const ByteRange& part : without(range, inode->traffic().read_too_early(range))) {
-    Buffer bytes = data.slice(part.begin - offset, part.end - part.begin);
+    Buffer bytes = data.slice(part.begin - range.begin, part.end - part.begin);
     Result<void> written = co_await mount.file_system.write_pages(handle, part.begin, std::move(bytes));
     if (!written) co_return written;
   }
   co_return Result<void>();
 }
 
+// Writes the data of a program's call at `*at`. An append stores its real position there.
+Task<Result<void>> write_for_caller(Mount& mount, Reply* reply, InodeRef inode, uint64_t handle, uint64_t* at,
+                                    Buffer data, WriteHow how) {
+  if (mount.throttle.is_on()) co_await mount.throttle.write(reply, inode->id(), data.size());
+  auto wanted = [reply] { return reply->wanted(); };
+  Result<void> done = co_await mount.privileges.drop_before_write(inode, handle, how.caller, how.kill_set_id, wanted);
+  if (done && how.append) {
+    Result<uint64_t> appended = co_await mount.file_system.append(handle, std::move(data), wanted, reply->number());
+    if (!appended) co_return appended.error();
+    *at = *appended;
+  } else if (done) {
+    done = co_await mount.file_system.write(handle, *at, std::move(data), wanted, reply->number());
+  }
+  co_return done;
+}
+
 // For fallocate(2) and copy_file_range(2). Their errors do not count as the report of a loss, because programs ignore
-// them, or fall back to write(2).
-Task<Result<void>> drop_privileges(Mount& mount, InodeRef inode, uint64_t handle, Caller caller) {
-  return mount.privileges.drop_before_write(inode, handle, caller, std::nullopt, [] { return false; });
+// them, or fall back to write(2). Returns false if it has answered with an error.
+Task<bool> drop_privileges(Mount& mount, Reply* reply, InodeRef inode, uint64_t handle, Caller caller) {
+  Result<void> done = co_await mount.privileges.drop_before_write(inode, handle, caller, {}, [] { return false; });
+  if (!done) reply->error(done.error());
+  co_return done.has_value();
 }
 
 // A read that starts after the answer to a WRITE must not find older pages.
 Task<void> drop_pages_behind(Mount& mount, InodeRef inode, PageTraffic::Write* write) {
-  for (;;) {
-    std::vector<ByteRange> read = write->read_meanwhile();
-    if (read.empty()) co_return;
+  while (write->was_read()) {
+    const std::vector<ByteRange> read = write->read_meanwhile();
     for (const ByteRange& pages : read)
       co_await mount.notifier.drop_range(inode, pages);
   }
@@ -183,19 +197,20 @@ Task<void> drop_pages_behind(Mount& mount, InodeRef inode, PageTraffic::Write* w
 
 // Call it before an answer that makes the kernel extend the file to `end`.
 Task<void> prepare_extension(Mount& mount, InodeRef inode, uint64_t end) {
-  const ByteRange added{inode->size_min(), end};
+  const ByteRange added{inode->size().min(), end};
   if (added.begin >= end) co_return;
-  inode->tail_cleared(end);
+  inode->report(&KernelSize::tail_cleared, end);
   // The kernel would clear its last page after the answer, when a program may have read it again. With the right size,
   // it clears nothing.
-  bool needs_size = inode->cleared_end() != 0 || inode->is_contended() || inode->traffic().read_or_written_back(added);
+  bool needs_size =
+      inode->size().cleared_end() != 0 || inode->is_contended() || inode->traffic().read_or_written_back(added);
   while (needs_size) {
     const Result<AttributesView> view = co_await mount.file_system.get_attributes(inode->id());
-    if (!view || !inode->may_end_before(view->attributes.size)) break;
+    if (!view || !inode->size().may_end_before(view->attributes.size)) break;
     const bool extended = co_await mount.notifier.sizes().extend(inode, view->attributes.size);
     needs_size = !extended;
   }
-  if (inode->cleared_end() != 0) co_await drop_cleared_page(mount, inode);
+  co_await drop_cleared_page(mount, inode);
 }
 
 constexpr int kOpensForExecve = 040;  // __FMODE_EXEC
@@ -213,14 +228,15 @@ Task<void> wait_for_replayer(Mount& mount, InodeId file) {
 }  // namespace
 
 Task<void> drop_cleared_page(Mount& mount, InodeRef inode) {
-  const uint64_t end = inode->cleared_end();
+  const uint64_t end = inode->size().cleared_end();
+  if (end == 0) co_return;
   const ByteRange page = inode->traffic().kernel().page_of(end - 1);
   if (inode->traffic().partial_pages(page, kNever).empty()) {
     co_await mount.notifier.drop_range(inode, page);
   } else {
     co_await mount.notifier.drop_pages(inode);  // only this call does not wait for a page that a WRITE holds
   }
-  inode->cleared_page_dropped(end);
+  inode->report(&KernelSize::cleared_page_dropped, end);
 }
 
 // ---------------------------------------------------------------- opening and closing
@@ -241,7 +257,7 @@ Task<void> create(Mount& mount, Reply reply, InodeId parent, std::string name, C
   const InodeRef& inode = made->inode;
   if (mount.throttle.is_on() && name.empty()) mount.throttle.inherit(inode->id(), parent);
   const fuse_file_info file = file_info(made->handle, *inode, how.flags, true);
-  if ((how.flags & O_DIRECT) != 0) inode->used_with_o_direct();
+  if ((how.flags & O_DIRECT) != 0) inode->report(&KernelSize::used_with_o_direct);
   if (!mount.answers.created(reply, *directory, name, made->entry, file))
     co_await undo_open(mount, inode->id(), made->handle, how.flags);
 }
@@ -268,7 +284,7 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
   bool busy = !open_flags(flags).write && mount.openers.opens(reply.caller(), mount.clock.now());
   bool flushes = !busy || mount.file_system.has_locks(id);
   const fuse_file_info file = file_info(opened->handle, *inode, flags, flushes);
-  if ((flags & O_DIRECT) != 0) inode->used_with_o_direct();
+  if ((flags & O_DIRECT) != 0) inode->report(&KernelSize::used_with_o_direct);
   if (!reply.opened(file)) co_await undo_open(mount, id, opened->handle, flags);
 }
 
@@ -315,12 +331,11 @@ Task<void> read(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_t
   if (mount.throttle.is_on() && data) co_await mount.throttle.read(&reply, id, payload_size(*data));
   while (read.is_old())
     data = co_await mount.file_system.read(handle, offset, size);
-  if (data && payload_size(*data) > 0) inode->read_up_to(offset + payload_size(*data));
+  if (data) inode->report(&KernelSize::read_answered, range, payload_size(*data));
   if (mount.read_answers.suits(data, size) && read.may_answer_later()) {
     co_await mount.read_answers.send(&reply, std::move(*data));
     co_return;
   }
-  if (data && payload_size(*data) < size) inode->read_ended(offset + payload_size(*data));
   reply.data(data);
 }
 
@@ -340,68 +355,47 @@ Task<void> seek(Mount& mount, Reply reply, uint64_t handle, uint64_t offset, boo
 Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_t offset, Buffer data, WriteHow how) {
   InodeRef inode = mount.inodes.get(id);
   const bool direct = how.way == WriteWay::kDirect;
-  const uint64_t size = data.size();
-  if (!direct) inode->pages_given();
   const bool mapped = how.way == WriteWay::kMapped;
-  if (!mapped) inode->setattr_applied();
-  if (!mapped) inode->tail_cleared(offset);
-  if (mapped && size % inode->traffic().kernel().page_bytes != 0) inode->tail_cleared(kFileEnd);
+  const uint64_t size = data.size();
+  const ByteRange range{offset, offset + size};
+  const KernelPages& pages = inode->traffic().kernel();
+  if (!direct) inode->pages_given();
+  inode->report(&KernelSize::write_arrived, range, mapped, pages);
   const TimePoint began = mount.clock.now();
-  PageTraffic::Write write(inode->traffic(), {offset, offset + size}, began, how.way);
+  PageTraffic::Write write(inode->traffic(), range, began, how.way);
   if (how.append) write.appends();
-  if (how.o_direct) reply.before_giving_up([&] { inode->o_direct_write_ended(began, true); });
-  if (mount.throttle.is_on()) {
-    if (how.way == WriteWay::kMapped) {
-      co_await mount.throttle.write_back(id, size);
-    } else {
-      co_await mount.throttle.write(&reply, id, size);
-    }
-  }
-  auto wanted = [&reply] { return reply.wanted(); };
-  Result<void> dropped;
-  if (how.way != WriteWay::kMapped)
-    dropped = co_await mount.privileges.drop_before_write(inode, handle, how.caller, how.kill_set_id, wanted);
-  std::optional<KernelInode::Dropping> dropping;  // begins before the answer, which commits it
-  if (!dropped) {
-    if (how.o_direct && reply.wanted()) inode->o_direct_write_ended(began, true);
-    dropping.emplace(*inode);
-    reply.error(dropped.error());
-    write.answered();
-    co_await mount.notifier.drop_pages(inode);
-    co_return;
-  }
+  auto ended = [&](bool failed) { inode->report(&KernelSize::o_direct_write_ended, began, failed, mount.clock.now()); };
+  if (how.o_direct) reply.before_giving_up([&] { ended(true); });
   uint64_t at = offset;
   Result<void> written;
-  if (how.append) {
-    Result<uint64_t> appended = co_await mount.file_system.append(handle, std::move(data), wanted, reply.number());
-    if (appended) at = *appended;
-    if (!appended) written = appended.error();
-  } else if (how.way == WriteWay::kMapped) {
-    written = co_await write_stored(mount, inode, handle, offset, std::move(data));
+  if (mapped) {
+    written = co_await write_stored(mount, inode, handle, range, std::move(data));
   } else {
-    written = co_await mount.file_system.write(handle, offset, std::move(data), wanted, reply.number());
+    written = co_await write_for_caller(mount, &reply, inode, handle, &at, std::move(data), how);
   }
-  if (written) write.took_effect({at, at + size});
-  if (written && how.sync != 0) written = co_await mount.file_system.fsync(handle, how.sync != O_SYNC, reply.number());
+  if (written) {
+    write.took_effect({at, at + size});
+    if (how.sync != 0) written = co_await mount.file_system.fsync(handle, how.sync != O_SYNC, reply.number());
+  }
   inode->attributes_change();
   // Kernels before 6.6 keep their pages as they were.
   if (direct && inode->may_have_pages()) co_await mount.notifier.drop_range(inode, {at, at + size});
-  if (!mapped && inode->cleared_end() != 0) co_await drop_cleared_page(mount, inode);
-  if (write.was_read()) co_await drop_pages_behind(mount, inode, &write);
-  if (written) inode->size_written(offset + size, reply.caller());
-  if (written && how.way != WriteWay::kMapped)
-    mount.file_system.write_may_continue(handle,
-                                         may_be_split_after({offset, offset + size}, inode->traffic().kernel()));
-  const bool elsewhere = at != offset && !direct;
-  if (!written || elsewhere) dropping.emplace(*inode);
-  if (how.o_direct && reply.wanted()) inode->o_direct_write_ended(began, !written);
+  if (!mapped) co_await drop_cleared_page(mount, inode);
+  co_await drop_pages_behind(mount, inode, &write);
+  if (written) {
+    inode->report(&KernelSize::written, range.end, reply.caller());
+    if (!mapped) mount.file_system.write_may_continue(handle, may_be_split_after(range, pages));
+  }
+  std::optional<KernelInode::Dropping> dropping;  // begins before the answer, which commits it
+  if (!written || (at != offset && !direct)) dropping.emplace(*inode);
+  if (how.o_direct && reply.wanted()) ended(!written);
   bool known = written ? reply.written(size) : reply.error(written.error());
   write.answered();
   // The kernel's pages may be wrong: they may contain data that was not written, or that was appended elsewhere than at
   // the end that the kernel knew, or they may lack data that was written, because the caller is being killed. Drop them
   // after the answer, because until then the kernel holds the page that was written in part.
   if (dropping || !known) co_await mount.notifier.drop_pages(inode);
-  if (mapped && inode->cleared_end() != 0) co_await drop_cleared_page(mount, inode);
+  if (mapped) co_await drop_cleared_page(mount, inode);
 }
 
 Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, int mode, uint64_t offset,
@@ -414,14 +408,11 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
     co_return;
   }
   InodeRef inode = mount.inodes.get(id);
-  inode->setattr_applied();
+  inode->report(&KernelSize::file_locked);
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, id);
   auto wanted = [&reply] { return reply.wanted(); };
-  Result<void> dropped = co_await drop_privileges(mount, inode, handle, caller);
-  if (!dropped) {
-    reply.error(dropped.error());
-    co_return;
-  }
+  const bool dropped = co_await drop_privileges(mount, &reply, inode, handle, caller);
+  if (!dropped) co_return;
   auto change = zero ? FileSystem::RangeChange::kZero : FileSystem::RangeChange::kAllocate;
   if (mode == kPunch) change = FileSystem::RangeChange::kPunch;
   // Zeroing counts as a WRITE of whole pages, because a concurrent READ may return older data. The kernel itself drops
@@ -432,8 +423,8 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
   if (done && write) write->took_effect({offset, offset + length});
   inode->attributes_change();
   if (done && !keep_size) co_await prepare_extension(mount, inode, offset + length);
-  if (write && write->was_read()) co_await drop_pages_behind(mount, inode, &*write);
-  if (done && !keep_size) inode->size_written(offset + length, reply.caller());
+  if (write) co_await drop_pages_behind(mount, inode, &*write);
+  if (done && !keep_size) inode->report(&KernelSize::written, offset + length, reply.caller());
   std::optional<KernelInode::Dropping> dropping;
   if (!done) dropping.emplace(*inode);
   bool known = reply.result(done);
@@ -448,14 +439,11 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
 // of the range after the answer.
 Task<void> copy_range(Mount& mount, Reply reply, Copy copy, Caller caller) {
   InodeRef inode = mount.inodes.get(copy.to);
-  inode->setattr_applied();
+  inode->report(&KernelSize::file_locked);
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, copy.to, 0);  // most copies cannot share
   auto wanted = [&reply] { return reply.wanted(); };
-  Result<void> dropped = co_await drop_privileges(mount, inode, copy.to_handle, caller);
-  if (!dropped) {
-    reply.error(dropped.error());
-    co_return;
-  }
+  const bool dropped = co_await drop_privileges(mount, &reply, inode, copy.to_handle, caller);
+  if (!dropped) co_return;
   PageTraffic::Write write(inode->traffic(), copy.range, mount.clock.now(), WriteWay::kDirect);
   Result<uint64_t> copied = co_await mount.file_system.copy_range(
       copy.from_handle, copy.from_offset, copy.to_handle, copy.range.begin, copy.range.end - copy.range.begin, wanted);
@@ -464,8 +452,8 @@ Task<void> copy_range(Mount& mount, Reply reply, Copy copy, Caller caller) {
     write.took_effect({copy.range.begin, copy.range.begin + *copied});
     inode->attributes_change();
     co_await prepare_extension(mount, inode, copy.range.begin);
-    if (write.was_read()) co_await drop_pages_behind(mount, inode, &write);
-    inode->size_written(copy.range.begin + *copied, reply.caller());
+    co_await drop_pages_behind(mount, inode, &write);
+    inode->report(&KernelSize::written, copy.range.begin + *copied, reply.caller());
     if (mount.throttle.is_on()) {
       const uint64_t to_border = (kChunkSizeBytes - copy.range.begin % kChunkSizeBytes) % kChunkSizeBytes;
       mount.throttle.charge_bytes(copy.to, std::min(*copied, to_border));  // the rest is shared

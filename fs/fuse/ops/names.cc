@@ -201,7 +201,7 @@ Task<void> make_symlink(Mount& mount, Reply reply, InodeId parent, std::string n
 Task<void> link(Mount& mount, Reply reply, InodeId inode, InodeId new_parent, std::string new_name) {
   OwnChange directory(mount.inodes.get(new_parent));
   InodeRef file = mount.inodes.get(inode);
-  file->size_will_be_replaced();
+  file->report(&KernelSize::will_be_replaced);
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, new_parent);
   Result<Entry> entry = co_await mount.file_system.link(inode, new_parent, new_name, reply.number());
   file->attributes_change();
@@ -216,8 +216,9 @@ Task<void> link(Mount& mount, Reply reply, InodeId inode, InodeId new_parent, st
   }
   // The kernel would use these attributes even if they were invalidated before it received them.
   if (entry) entry->valid_for = {};
-  file->owner_applied_late();
-  file->linked(new_parent);
+  // Without a timeout, the answer repeats the kernel's size.
+  const uint64_t size = file->size().last().value_or(entry ? entry->attributes.size : 0);
+  if (entry && reply.wanted()) file->report(&KernelSize::answered_late, mount.inodes.late_answer(size, new_parent));
   mount.answers.entry(reply, *directory, new_name, entry);
 }
 

@@ -129,7 +129,7 @@ struct WriteHow {
   Caller caller;
 };
 Task<void> write(Mount& mount, Reply reply, InodeId inode, uint64_t handle, uint64_t offset, Buffer data, WriteHow how);
-// Drops the page of KernelInode::cleared_end(), which must not be 0.
+// Drops the page of KernelSize::cleared_end(), if there is one.
 Task<void> drop_cleared_page(Mount& mount, InodeRef inode);
 // fallocate(2).
 Task<void> change_range(Mount& mount, Reply reply, InodeId inode, uint64_t handle, int mode, uint64_t offset,

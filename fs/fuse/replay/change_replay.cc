@@ -370,8 +370,8 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch_live(Sight at, Kind kind
     mount_.replayed_open = {};
     // The kernel has applied the size (ReplayGate::answer_attributes()).
     KernelInode* known = kernel_inode(truth.inode);
-    const std::optional<KernelInode::Link> late = known != nullptr ? known->link_before(UINT64_MAX) : std::nullopt;
-    if (outcome && late && late->directory == kGhostHome) known->link_applied(*late);
+    const std::optional<LateAnswer> late = known != nullptr ? known->late_before(UINT64_MAX) : std::nullopt;
+    if (outcome && late && late->directory == kGhostHome) known->report(&KernelSize::applied, *late);
   }
   if (!outcome || *outcome == Outcome::kRaised) co_return outcome;
   if (kind != Kind::kAttributes) log_substitute(at.name, event_of_write(kind));

@@ -57,7 +57,7 @@ Attributes last_attributes(const KernelInode& inode, const Error& error) {
           .uid = owner.uid,
           .gid = owner.gid,
           .nlink = 0,
-          .size = inode.size().value_or(0)};
+          .size = inode.size().last().value_or(0)};
 }
 
 }  // namespace
@@ -154,14 +154,14 @@ Task<void> ReplayGate::answer_entry(uint64_t request, InodeId id, bool moves_asi
 Task<void> ReplayGate::answer_attributes(uint64_t request, InodeId id) {
   const InodeRef inode = mount_.inodes.get(id);
   const Result<AttributesView> view = co_await mount_.file_system.get_attributes(id);
-  if (!view || inode->extending() || inode->cleared_end() != 0 || inode->link_before(view->attributes.size) ||
+  if (!view || inode->size().extending() || inode->size().cleared_end() != 0 ||
       mount_.file_system.is_open_for_writing(id)) {
     rules_.withdraw();
     channel_.answer_without_effect(request, EPERM);
     co_return;
   }
   inode->attributes_change();
-  inode->linked(kGhostHome);
+  inode->report(&KernelSize::answered_late, mount_.inodes.late_answer(view->attributes.size, kGhostHome));
   inode->told(view->attributes, Duration::zero());
   const fuse_attr_out out{.attr = to_fuse_attr(view->attributes)};
   if (channel_.answer_without_effect(request, 0, bytes_of_answer(out))) inode->owner_applied();

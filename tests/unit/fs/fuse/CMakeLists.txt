@@ -10,6 +10,7 @@ cairn_test(fuse_test
     caches/busy_trees_test.cc
     caches/kernel_inode_test.cc
     kernel_mount_test.cc
+    caches/kernel_size_test.cc
     caches/notifier_test.cc
     open_directory_test.cc
     callers/own_users_test.cc

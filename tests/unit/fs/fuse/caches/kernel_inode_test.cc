@@ -123,34 +123,6 @@ TEST_F(KernelInodeTest, KnowsUntilWhenTheKernelGoesByAttributes) {
   }
 }
 
-TEST_F(KernelInodeTest, AShortReadLeavesTheSizeKnownOnlyIfItCannotChangeIt) {
-  Attributes attributes = file(kOther);
-  attributes.size = 100;
-  const InodeRef inode = tell(attributes);
-  inode->read_ended(200);
-  EXPECT_EQ(inode->size(), 100U);
-  inode->read_ended(50);
-  EXPECT_FALSE(inode->size());
-  inode->size_written(8192, 1);
-  inode->told(attributes, {});  // the kernel may ignore this smaller size
-  inode->read_ended(200);
-  EXPECT_FALSE(inode->size());
-}
-
-TEST_F(KernelInodeTest, TheLastPageHasDataPastTheSizeUntilATruncation) {
-  Attributes attributes = file(kOther);
-  attributes.size = 100;
-  const InodeRef inode = tell(attributes);
-  inode->read_up_to(200);
-  inode->told(attributes, {});
-  inode->tail_cleared(kFileEnd);
-  EXPECT_EQ(inode->cleared_end(), 200U);
-  inode->cleared_page_dropped(200);
-  inode->size_told(50);
-  inode->tail_cleared(kFileEnd);
-  EXPECT_EQ(inode->cleared_end(), 0U);
-}
-
 TEST_F(KernelInodeTest, KnowsWhichOwnerTheKernelHas) {
   auto owned = [](uint32_t uid) {
     Attributes attributes = file(kD);
@@ -165,8 +137,8 @@ TEST_F(KernelInodeTest, KnowsWhichOwnerTheKernelHas) {
   EXPECT_EQ(1u, inode->owners().earlier.at(0).uid);
   inode->owner_applied();
   EXPECT_TRUE(inode->owners().known());
-  // The kernel may apply an answer to LINK or CREATE after a later answer.
-  inode->owner_applied_late();
+  // The kernel may apply an answer to CREATE after a later answer.
+  inode->owner_applied_late(inodes_.late_answer(0));
   inode->told(owned(3), 0s);
   inode->owner_applied();
   EXPECT_FALSE(inode->owners().known());
@@ -175,16 +147,6 @@ TEST_F(KernelInodeTest, KnowsWhichOwnerTheKernelHas) {
   EXPECT_TRUE(inode->owners().known());
   inodes_.forget(kD, 1);
   EXPECT_FALSE(inode->owners().known());
-}
-
-TEST_F(KernelInodeTest, OnlyTheWritingThreadKnowsThatItsCallHasEnded) {
-  const InodeRef inode = tell(file(kD));
-  inode->size_written(100, 7);
-  EXPECT_FALSE(inode->is_being_written_to(100, 7));
-  EXPECT_TRUE(inode->is_being_written_to(100, 8));
-  inode->size_told(100);
-  inode->size_written(50, 7);
-  EXPECT_FALSE(inode->is_being_written_to(100, 8));
 }
 
 TEST_F(KernelInodeTest, ANewModeIsInDoubtUntilAnAnswerThatTheKernelCannotIgnore) {
@@ -445,25 +407,49 @@ TEST_F(KernelInodeTest, TheNextProcessKnowsTheLatestTimeoutOfNames) {
 TEST_F(KernelInodeTest, TheNextProcessWaitsOnlyForAnswersThatTheKernelMayApplyLate) {
   const int fd = *StateMemory::create(kMiB);
   const auto open = [fd] { return *StateMemory::open(fd, [](uint64_t) { return true; }); };
-  const auto wait_after = [&](void (*answer)(KernelInode&)) {
+  const auto wait_after = [&](void (*answer)(KernelInodes&)) {
     clock_.now_ += 1s;
     const std::shared_ptr<StateMemory> memory = open();
     KernelInodes inodes(clock_, 5s);
     inodes.keep_in(*memory);
-    answer(inodes.root());
+    answer(inodes);
     memory->commit();
     memory->detach();  // the process dies
     return std::max(open()->late_answers_until(), clock_.now_) - clock_.now_;
   };
-  EXPECT_EQ(KernelInode::kTakenWithin, wait_after([](KernelInode& inode) { inode.setattr_answered(0); }));
-  EXPECT_EQ(KernelInode::kTakenWithin, wait_after([](KernelInode& inode) { inode.linked(kD); }));
-  EXPECT_EQ(KernelInode::kTakenWithin, wait_after([](KernelInode& inode) { inode.owner_applied_late(); }));
-  EXPECT_EQ(0s, wait_after([](KernelInode& inode) { inode.told(folder(kRootInode), 1s); }));
+  EXPECT_EQ(KernelInode::kTakenWithin, wait_after([](KernelInodes& inodes) { inodes.late_answer(0); }));
+  EXPECT_EQ(0s, wait_after([](KernelInodes& inodes) { inodes.root().told(folder(kRootInode), 1s); }));
 
   constexpr off_t kCommittedOffset = 16;  // docs/internals/formats.md
   const uint64_t committed_by_older_release = 1000;
   ASSERT_EQ(8, ::pwrite(fd, &committed_by_older_release, 8, kCommittedOffset));
   EXPECT_EQ(kNever, open()->late_answers_until());
+  ::close(fd);
+}
+
+TEST_F(KernelInodeTest, TheNextProcessKnowsTheSizeAndDropsAHiddenTail) {
+  const int fd = *StateMemory::create(kMiB);
+  const auto run_process = [&](void (*work)(KernelInodes&, KernelInode&)) {
+    const std::shared_ptr<StateMemory> memory = *StateMemory::open(fd, [](uint64_t) { return true; });
+    KernelInodes inodes(clock_, 5s);
+    inodes.keep_in(*memory);
+    work(inodes, *inodes.get(kD));
+    memory->commit();
+    memory->detach();  // the process dies
+  };
+  run_process([](KernelInodes& inodes, KernelInode& inode) {
+    inodes.looked_up(inode, FileType::kRegular);
+    inode.told(file(kD), 1s);
+    inode.pages_given();
+    inode.report(&KernelSize::written, 100, 1);
+  });
+  run_process([](KernelInodes&, KernelInode& inode) {
+    EXPECT_EQ(100U, inode.size().last());
+    inode.report(&KernelSize::set, 100);
+    EXPECT_FALSE(inode.dropping());
+    inode.report(&KernelSize::read_answered, ByteRange{0, 4096}, 200);
+  });
+  run_process([](KernelInodes&, KernelInode& inode) { EXPECT_TRUE(inode.dropping()); });
   ::close(fd);
 }
 

@@ -1,0 +1,108 @@
+// tests/sim/known_size_test.cc compares the class with a simulated kernel.
+#include "fs/fuse/caches/kernel_size.h"
+
+#include <gtest/gtest.h>
+
+namespace cairn {
+namespace {
+
+using namespace std::chrono_literals;
+
+class KernelSizeTest : public ::testing::Test {
+ protected:
+  static constexpr KernelPages kPages;
+  static constexpr ByteRange kFirstPage{0, 4096};
+  static constexpr TimePoint kNow = TimePoint() + 1h;
+  static constexpr LateAnswer kSetattr{.size = 100, .until = kNow + 200ms};
+  static constexpr LateAnswer kLink{.size = 100, .until = kNow + 200ms, .directory = InodeId(7)};
+
+  KernelSizeTest() { size_.told(100, kPages); }
+
+  KernelSize size_;
+};
+
+TEST_F(KernelSizeTest, TheKernelMayIgnoreAnAnswerButNotANotice) {
+  size_.told(200, kPages);
+  EXPECT_TRUE(size_.may_end_before(200));
+  size_.set_extending(true);
+  size_.set(200);
+  EXPECT_TRUE(size_.may_end_before(200));
+  size_.set_extending(false);
+  EXPECT_FALSE(size_.may_end_before(200));
+}
+
+TEST_F(KernelSizeTest, AShortReadLeavesTheSizeKnownOnlyIfItCannotChangeIt) {
+  size_.read_answered(kFirstPage, 200);
+  EXPECT_EQ(size_.last(), 100U);
+  size_.read_answered(kFirstPage, 50);
+  EXPECT_FALSE(size_.last());
+  size_.written(8192, 1);
+  size_.told(100, kPages);  // the kernel may ignore this smaller size
+  size_.read_answered(kFirstPage, 200);
+  EXPECT_FALSE(size_.last());
+}
+
+TEST_F(KernelSizeTest, TheLastPageHasDataPastTheSizeUntilATruncation) {
+  size_.read_answered(kFirstPage, 200);
+  size_.told(100, kPages);
+  size_.write_arrived({0, 100}, true, kPages);
+  EXPECT_EQ(size_.cleared_end(), 200U);
+  size_.cleared_page_dropped(200);
+  size_.write_arrived({100, 110}, false, kPages);  // leaves no gap
+  EXPECT_EQ(size_.cleared_end(), 0U);
+  size_.set(50);
+  size_.tail_cleared(kFileEnd);
+  EXPECT_EQ(size_.cleared_end(), 0U);
+}
+
+TEST_F(KernelSizeTest, OnlyTheWritingThreadKnowsThatItsCallHasEnded) {
+  size_.written(200, 7);
+  EXPECT_FALSE(size_.is_being_written_to(200, 7));
+  EXPECT_TRUE(size_.is_being_written_to(200, 8));
+  size_.set(200);
+  size_.written(50, 7);
+  EXPECT_FALSE(size_.is_being_written_to(200, 8));
+}
+
+TEST_F(KernelSizeTest, ASetattrDelaysOnlyALargerSizeOfAFileThatMayBeMapped) {
+  size_.answered_late(kSetattr);
+  EXPECT_EQ(size_.late_before(101, true, kNow), kSetattr);
+  EXPECT_FALSE(size_.late_before(101, false, kNow));
+  EXPECT_FALSE(size_.late_before(100, true, kNow));
+  EXPECT_FALSE(size_.late_before(101, true, kSetattr.until));
+}
+
+TEST_F(KernelSizeTest, ALinkDelaysEveryOtherSize) {
+  size_.answered_late(kLink);
+  size_.read_answered(kFirstPage, 50);
+  EXPECT_EQ(size_.late_before(50, false, kNow), kLink);
+  EXPECT_EQ(size_.late_before(101, false, kNow), kLink);
+  EXPECT_FALSE(size_.late_before(100, false, kNow));
+}
+
+TEST_F(KernelSizeTest, OnlyTheFilesLockOrAWaitForThatAnswerProvesItApplied) {
+  size_.answered_late(kLink);
+  size_.write_arrived(kFirstPage, true, kPages);
+  size_.applied(kSetattr);
+  EXPECT_EQ(size_.late_before(101, true, kNow), kLink);
+  size_.write_arrived(kFirstPage, false, kPages);
+  EXPECT_FALSE(size_.late_before(101, true, kNow));
+}
+
+TEST_F(KernelSizeTest, ARollbackFollowsTheLastPartOfAFailedWrite) {
+  size_.o_direct_write_ended(kNow, true, kNow + 1s);
+  size_.o_direct_write_ended(kNow, false, kNow + 1min);
+  EXPECT_TRUE(size_.take_o_direct_failure(kNow + 1min));
+  size_.o_direct_write_ended(kNow + 1min, false, kNow + 1min);
+  EXPECT_FALSE(size_.take_o_direct_failure(kNow + 1min));
+}
+
+TEST_F(KernelSizeTest, OnlyANoticeOutlastsTheKernelsInode) {
+  size_.set_extending(true);
+  size_.forgotten();
+  EXPECT_TRUE(size_.extending());
+  EXPECT_FALSE(size_.last());
+}
+
+}  // namespace
+}  // namespace cairn
