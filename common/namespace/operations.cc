@@ -71,6 +71,7 @@ Description describe_one(const SetAttributesOp& op) {
     it.rights.push_back({.inode = op.inode, .need = Need::kOwn, .uid = op.uid, .gid = op.gid});
   if (op.size) it.rights.push_back({op.inode, Need::kWrite});
   if (it.rights.empty()) it.rights.push_back({op.inode, Need::kOwnOrWrite});
+  it.blocks_write_back = op.size.has_value();  // the kernel holds dirty pages back
   return it;
 }
 Need need_to_set(std::string_view xattr) {
@@ -115,7 +116,8 @@ Description describe_one(const ClosedFilesOp& /*op*/) {
 }
 Description describe_one(const CloneRangeOp& op) {
   return {.inodes = {{op.target, RecallKind::kExclusive}, {op.source, RecallKind::kReader}},
-          .rights = {{op.source, Need::kRead}, {op.target, Need::kWrite}}};
+          .rights = {{op.source, Need::kRead}, {op.target, Need::kWrite}},
+          .blocks_write_back = true};  // no commit of an older chunk may follow the clone
 }
 
 // ---------------------------------------------------------------- trash, snapshots and quotas

@@ -92,7 +92,7 @@ std::string Inodes::confirmed(const Attributes& attributes) {
   if (!file || attributes.data_change < known.data_change) return {};
   // Changes that the journal still contains have not affected the content: only commits do, and those are answered.
   // Without a commit, the masters' mtime may lack a time that a program has set. With one, the writer still shows such
-  // a time (FileWriter::time_is()).
+  // a time (FileWriter::replace_time()).
   if (attributes.data_change > known.data_change) known.mtime = attributes.mtime;
   known.ctime = std::max(known.ctime, attributes.ctime);
   known.size = attributes.size;

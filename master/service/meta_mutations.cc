@@ -10,13 +10,9 @@
 namespace cairn {
 
 namespace {
-constexpr Duration kLockPatience = std::chrono::milliseconds(500);  // see lock_inodes()
+// How long an operation waits although it blocks a recall: for a lock, and for other sessions. See blocks_recall().
+constexpr Duration kLockPatience = std::chrono::milliseconds(500);
 constexpr Duration kBlockingMax = std::chrono::seconds(2);
-
-// A truncation or a clone.
-bool replaces_content(const Description& what) {
-  return !what.commits && !what.inodes.empty() && what.inodes[0].recall == RecallKind::kExclusive;
-}
 
 Error written_elsewhere(InodeId file) {
   return {ErrorCode::kBusy, "another mount is changing inode " + to_string(file)};
@@ -165,21 +161,39 @@ Task<Result<void>> MetaMutations::prepare(const MutateRequest& request, const De
   // asking, and two such commits could wait for each other. Before the session relies on the pages being visible, it
   // takes the exclusive lease.
   if (what.commits && kept_.leases.asked_for_all(session, inode)) co_return sessions_.check(session);
-  // The session may be unable to answer its own recall (see lock_inodes()), and the others may wait for that answer. An
-  // error then saves the session.
-  const bool may_block = replaces_content(what) && kept_.leases.asked_for_all(session, inode);
-  const TimePoint until = may_block ? std::min(deadline, core_.world().clock().now() + kBlockingMax) : deadline;
-  able = co_await kept_.recalls.ask_all(prepared.change.id(), until);
-  if (!able && may_block && kept_.leases.asked_for_all(session, inode)) co_return written_elsewhere(inode);
-  if (!able) co_return able;
-  for (const ChangedInode& changed : what.inodes) {
-    if (changed.recall == RecallKind::kExclusive) able = co_await chunks_.wait_recovered(changed.inode, deadline);
-    if (changed.recall == RecallKind::kReader)
-      able = co_await kept_.recalls.wait_written(changed.inode, session, deadline);
-    if (!able) co_return able;
-  }
-  able = co_await decisions_.seal_shared(session, request.op, deadline);
+  able = co_await wait_for_others(request, what, prepared.change.id(), deadline);
   co_return able ? sessions_.check(session) : able;
+}
+
+// Waits until other sessions have answered the recalls, and none writes what the operation replaces or shares.
+Task<Result<void>> MetaMutations::wait_for_others(const MutateRequest& request, const Description& what,
+                                                  ChangeId change, TimePoint deadline) {
+  const SessionId session = request.session;
+  TimePoint until = deadline;
+  // Called before each wait. The operation that closes a cycle of waits is recalled already, so its wait is short.
+  const auto limit = [&] {
+    if (blocks_recall(session, what)) until = std::min(until, now() + kBlockingMax);
+    return until;
+  };
+  Result<void> able = co_await kept_.recalls.ask_all(change, limit());
+  for (const ChangedInode& changed : what.inodes) {
+    if (able && changed.recall == RecallKind::kExclusive)
+      able = co_await chunks_.wait_recovered(changed.inode, limit());
+    if (able && changed.recall == RecallKind::kReader)
+      able = co_await kept_.recalls.wait_written(changed.inode, session, limit());
+  }
+  if (able) able = co_await decisions_.seal_shared(session, request.op, limit());
+  const bool cut_short = !able && until < deadline && now() >= until;
+  co_return cut_short&& blocks_recall(session, what) ? written_elsewhere(what.inodes[0].inode) : able;
+}
+
+// Whether a recall of the session may need a write-back that the operation blocks. Whoever the operation waits for may
+// be waiting for that recall. So such an operation waits only briefly, and then goes first or fails.
+bool MetaMutations::blocks_recall(SessionId session, const Description& what) const {
+  if (!what.blocks_write_back) return false;
+  const InodeId file = what.inodes[0].inode;
+  if (kept_.leases.exclusive_holder(file) == session) return kept_.leases.recalled(session, file);
+  return kept_.leases.asked_for_all(session, file);
 }
 
 Task<Result<std::vector<Touched>>> MetaMutations::find_and_lock(SessionId session, const Description& what,
@@ -229,21 +243,17 @@ Task<Result<std::vector<Touched>>> MetaMutations::find_and_lock(SessionId sessio
   }
 }
 
-// While a mount truncates a file or clones into it, the mount cannot write dirty pages of mappings, and so cannot
-// answer a recall. The lock's holder may be waiting for that answer. A truncation then goes first, and the mount
-// repeats a clone.
+// An operation that blocks a recall goes without the lock of that file. If it also needs another lock, it fails.
 Task<Result<void>> MetaMutations::lock_inodes(SessionId session, const Description& what, std::vector<InodeId> inodes,
                                               Prepared& prepared, TimePoint deadline) {
-  const InodeId file = replaces_content(what) ? what.inodes[0].inode : InodeId();
+  const InodeId file = what.blocks_write_back ? what.inodes[0].inode : InodeId();
   for (;;) {
     const bool may_be_recalled = file && (kept_.leases.holds(session, file) || kept_.leases.recalled(session, file));
-    const TimePoint until =
-        may_be_recalled ? std::min(deadline, core_.world().clock().now() + kLockPatience) : deadline;
+    const TimePoint until = may_be_recalled ? std::min(deadline, now() + kLockPatience) : deadline;
     const Result<void> locked = co_await objects_.lock_inodes(inodes, prepared.objects, until);
     if (locked || until == deadline || !locked.failed_with(ErrorCode::kTimeout)) co_return locked;
-    if (!kept_.leases.asked_for_all(session, file)) continue;
-    const bool is_clone = what.inodes.size() > 1;
-    co_return is_clone ? Result<void>(written_elsewhere(file)) : Result<void>();
+    if (!blocks_recall(session, what)) continue;
+    co_return inodes == std::vector{file} ? Result<void>() : written_elsewhere(file);
   }
 }
 

@@ -51,6 +51,9 @@ class MetaMutations {
   Task<Result<void>> take_turns(SessionId session, const Description& what, TimePoint deadline);
   Task<Result<void>> prepare(const MutateRequest& request, const Description& what, Prepared& prepared,
                              TimePoint deadline);
+  Task<Result<void>> wait_for_others(const MutateRequest& request, const Description& what, ChangeId change,
+                                     TimePoint deadline);
+  bool blocks_recall(SessionId session, const Description& what) const;
   // Returns what the operation affects, and locks the inodes that it changes. Before that, other sessions report their
   // changes to these names.
   Task<Result<std::vector<Touched>>> find_and_lock(SessionId session, const Description& what, Prepared& prepared,
@@ -60,6 +63,7 @@ class MetaMutations {
   Task<Result<Affected>> find_affected(SessionId session, const Description& what, Prepared& prepared);
   void finish(SessionId session, const Description& what, ChangeId change, MutationReply& reply);
   Lease lease_of_directories(SessionId session, ChangeId change, const MutationReply& reply);
+  TimePoint now() const { return core_.world().clock().now(); }
 
   MasterCore& core_;
   Sessions::Kept& kept_;

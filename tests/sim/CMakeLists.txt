@@ -87,6 +87,7 @@ cairn_test(sim_test
     open_files_test.cc
     overload_test.cc
     own_changes_test.cc
+    paused_commits_test.cc
     read_ahead_test.cc
     repair_test.cc
     replays_test.cc

@@ -129,7 +129,7 @@ Task<Result<void>> report_sizes(Client& client, const MetaOp& op, InodeId linked
   co_return Result<void>();
 }
 
-// Likewise for a file that gets another owner. With a new mtime, its commits are paused, and the caller has done this.
+// Likewise for a file that gets another owner. With a new mtime, the caller has reported the size already.
 bool needs_size_for_owner(Client& client, const MetaOp& op) {
   const auto* set = std::get_if<SetAttributesOp>(&op);
   const Inode* file = set != nullptr ? client.inodes.find(set->inode) : nullptr;

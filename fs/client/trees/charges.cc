@@ -17,8 +17,7 @@ Task<void> sync_if_uncommitted(Inode* inode) {
   (void)co_await inode->writer()->sync();  // open handles get the error; otherwise it is only logged
 }
 
-// The commits of the file are paused during these operations. A closed gate waits for commits, so they must not wait
-// for it.
+// These operations may pause the file's commits. A closed gate waits for commits, so they must not wait for the gate.
 bool pauses_commits(const MetaOp& op) {
   const auto* set = std::get_if<SetAttributesOp>(&op);
   return set != nullptr ? set->mtime || set->mtime_now : std::holds_alternative<CloneRangeOp>(op);

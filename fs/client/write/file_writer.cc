@@ -428,9 +428,22 @@ Task<Result<void>> FileWriter::fsync(bool data_only) {
   co_return synced;
 }
 
-void FileWriter::time_is(FileTime time, bool known) {
-  bool others_wrote = known && !dirty() && !lease_.held();  // possibly
-  if (pending_.mtime() || others_wrote) return kept_.follow();
+Task<Result<FileWriter::HeldTime>> FileWriter::hold_time() {
+  Semaphore::Permit no_commits = co_await committer_.pause();
+  if (!pending_.mtime()) co_return HeldTime();
+  if (lease_.held()) co_return HeldTime{.no_commits = std::move(no_commits), .time = pending_.mtime()};
+  no_commits = {};
+  const Result<void> synced = co_await sync();
+  if (!synced && pending_.mtime()) co_return synced.error();  // the handles report lost data
+  co_return HeldTime();
+}
+
+void FileWriter::replace_time(const HeldTime& held, FileTime time) {
+  if (!held.time || held.time != pending_.mtime()) return;
+  if (!dirty() && !lease_.held()) {  // the mount was suspended, so others may have written since
+    (void)pending_.take_time();
+    return kept_.follow();
+  }
   pending_.set_time(time);
   write_back_.plan();
 }

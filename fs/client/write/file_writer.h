@@ -151,13 +151,21 @@ class FileWriter {
     opener_.forget_holes();  // a clone may have filled them
     shared_.ranges.forget(inode_.id());
   }
-  // For a program that sets mtime itself. No commit with an older time may be in flight meanwhile (hold the permit),
-  // and no later one may bring back the time of an earlier write (set_time_aside()). But the next commit must include
-  // the time that was set: without any, the masters would not know that the content has changed.
+
+  // ---- pauses of commits. A recall needs commits, so protocol.md ("What a recall waits for") limits these.
+  // For a program that sets mtime: no commit may bring back the time of an earlier write afterwards. Under the
+  // exclusive lease, such a time is held back. A recall waits for it, so the lease stays until the object is destroyed.
+  // Without the lease, the time is committed first, and nothing is held.
+  struct HeldTime {
+    Semaphore::Permit no_commits;
+    std::optional<FileTime> time;
+  };
+  Task<Result<HeldTime>> hold_time();
+  // The program's time has been set. The next commit includes it, unless the file was written meanwhile. Without any
+  // time, that commit would not tell the masters that the content has changed.
+  void replace_time(const HeldTime& held, FileTime time);
+  // Only for an operation with Description::blocks_write_back.
   Task<Semaphore::Permit> pause_commits() { return committer_.pause(); }
-  std::optional<FileTime> set_time_aside() { return pending_.take_time(); }
-  // `known`: the masters already have this time. If setting it has failed, pass the time of the last write again.
-  void time_is(FileTime time, bool known);
 
   // ---- for readers
   // The writer of a chunk that is open here, for reading own writes; null: it is not open.
