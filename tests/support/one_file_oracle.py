@@ -226,7 +226,9 @@ class Oracle:
 
     def may_know_old_end(self, call, size):
         """Whether another mount has cut the file below this size, and no lseek or read has shown that this kernel knows."""
-        shown = [other.begin for other in self.on_mount(call, "seek", "read") if other.end < call.begin and other.size is not None and other.size < size]
+        ends = [other for other in self.on_mount(call, "seek", "read") if other.end < call.begin and other.size is not None and other.size < size]
+        appends = [append for append in self.on_mount(call, "append") if append.how == "O_APPEND"]  # these bring back the old end
+        shown = [end.begin for end in ends if not any(overlap(end, append) for append in appends)]
         return any(cut.end > max(shown, default=-math.inf) and cut.size < size for cut in self.elsewhere(call, "truncate"))
 
     def gap_of_small_size(self, call):

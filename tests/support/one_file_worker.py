@@ -98,8 +98,8 @@ def in_cells(size):
 
 
 def create(path):
-    with open(path, "xb") as file:
-        os.fchmod(file.fileno(), MODE)
+    """Without a chmod, which would open a known gap in each round."""
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, MODE), "wb") as file:
         file.write(bytes_of([COUNTER] + [INITIAL] * (LOG - 1)))
 
 
