@@ -86,6 +86,7 @@ bool Notifications::begun(const CallPtr& call) {
 }
 
 void Notifications::leave(const CallPtr& call, std::function<void()> returned) {
+  if (call->answer) return;  // it has returned while the caller waited for another one
   call->left = true;
   call->when_returned = std::move(returned);
   ++left_;

@@ -360,6 +360,21 @@ TEST_F(NotifierTest, ANotificationBehindAWriteThatCameIsLeftAlone) {
   run(forget_pages_while_a_write_comes());
 }
 
+Task<void> leave_returned_calls(Notifications* notifications) {
+  for (size_t i = 0; i < kNotificationsAtOnce; ++i) {
+    const Notifications::CallPtr call = notifications->send({.kind = Notification::Kind::kPages, .inode = InodeId(2)});
+    (void)co_await notifications->answer(call);
+    notifications->leave(call);
+  }
+  co_await notifications->tasks().stop();
+}
+
+TEST_F(NotifierTest, OneThatHasReturnedDoesNotCountAsLeft) {
+  Notifications notifications(world_, kernel_, [] {}, {});
+  loop_.run(leave_returned_calls(&notifications));
+  EXPECT_FALSE(notifications.many_left());
+}
+
 TEST_F(NotifierTest, OneThatIsStuckEndsTheConnectionOnce) {
   make({.log_after = 10ms, .give_up_after = 50ms});
   kernel_.hold({"pages 2"});
