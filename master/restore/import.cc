@@ -25,15 +25,6 @@ constexpr std::string_view kScratch = "importing";  // the state while it is bei
 // What a failed attempt may leave behind.
 constexpr std::string_view kLeftovers[] = {kScratch, "checkpoints", "log", "LOCK", "rescued-dump", "rescued-logs"};
 
-Result<std::unique_ptr<KvStore>> open_store(Disk& disk, const std::string& folder, OpenKv open_kv) {
-  if (open_kv) return open_kv(disk, folder);
-  LevelDbOptions options;
-  options.compressed = true;
-  Result<std::unique_ptr<LevelDbStore>> store = LevelDbStore::open(disk, folder, options);
-  if (!store) return store.error();
-  return std::unique_ptr<KvStore>(std::move(*store));
-}
-
 RecoveryTime recovery_time(const ImportOptions& options, const DumpHeader& header) {
   return {.now_ns = std::max(options.wall_ns, header.wall_ns), .dumped_ns = header.wall_ns};
 }
@@ -204,6 +195,15 @@ Result<void> fill(KvStore& store, Disk& disk, const ImportOptions& options, cons
 
 }  // namespace
 
+Result<std::unique_ptr<KvStore>> open_scratch_store(Disk& disk, const std::string& folder, OpenKv open_kv) {
+  if (open_kv) return open_kv(disk, folder);
+  LevelDbOptions options;
+  options.compressed = true;
+  Result<std::unique_ptr<LevelDbStore>> store = LevelDbStore::open(disk, folder, options);
+  if (!store) return store.error();
+  return std::unique_ptr<KvStore>(std::move(*store));
+}
+
 uint64_t first_number(RecoveryTime time, uint64_t per_ms, uint64_t known) {
   auto in = [per_ms](int64_t ns) { return static_cast<uint64_t>(std::max<int64_t>(ns, 0) / kMsNs) * per_ms; };
   // No clock seems to be wrong. A margin would put this recovery ahead of a later one from another dump.
@@ -240,7 +240,7 @@ Result<ImportResult> import_dump(Disk& disk, const ImportOptions& options) {
   if (Result<void> cleared = disk.remove_tree(scratch); !cleared) return cleared.error();
   ImportResult result;
   {
-    Result<std::unique_ptr<KvStore>> store = open_store(disk, scratch, options.open_kv);
+    Result<std::unique_ptr<KvStore>> store = open_scratch_store(disk, scratch, options.open_kv);
     if (!store) return store.error();
     if (Result<void> filled = fill(**store, disk, options, whole->header, result); !filled) return filled.error();
     const RestoredFolder restored{.folder = options.folder,

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -65,6 +66,9 @@ uint64_t first_number(RecoveryTime time, uint64_t per_ms, uint64_t known);
 inline constexpr uint64_t kIdsPerMs = 2048;
 // For terms and log time. Terms have 13 digits then; earlier releases cannot start with many more (design.md 3.5, M10).
 inline constexpr uint64_t kTermsPerMs = 4;
+
+// Opens a store for a state that is being restored. `open_kv` null: LevelDB.
+Result<std::unique_ptr<KvStore>> open_scratch_store(Disk& disk, const std::string& folder, OpenKv open_kv);
 
 // kNotEmpty unless the directory does not exist, is empty, or contains only the remains of a failed attempt. Protects
 // mounted disks and the directories of other masters.

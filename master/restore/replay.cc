@@ -4,11 +4,11 @@
 #include <memory>
 
 #include "common/base/log.h"
-#include "common/kv/leveldb_store.h"
 #include "common/kv/write_behind_store.h"
 #include "master/core/dump_maker.h"
 #include "master/core/log_backup.h"
 #include "master/namespace/machine.h"
+#include "master/restore/import.h"
 
 namespace cairn {
 
@@ -57,9 +57,7 @@ Result<int64_t> apply_log(Disk& disk, const std::string& path, Machine& machine,
 }  // namespace
 
 Result<Replayed> replay_logs(Disk& disk, const Replay& replay) {
-  LevelDbOptions options;
-  options.compressed = true;
-  Result<std::unique_ptr<LevelDbStore>> opened = LevelDbStore::open(disk, replay.scratch + "/state", options);
+  Result<std::unique_ptr<KvStore>> opened = open_scratch_store(disk, replay.scratch + "/state", replay.open_kv);
   if (!opened) return opened.error();
   WriteBehindStore store(std::move(*opened), kHeldBytes);
   Result<DumpSummary> loaded = load(disk, replay.dump, store);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/base/result.h"
+#include "common/kv/kv_store.h"
 #include "common/runtime/disk.h"
 
 namespace cairn {
@@ -14,6 +15,7 @@ struct Replay {
   std::string dump;               // path of the file, which is replaced
   std::vector<std::string> logs;  // paths of verified files, the oldest first
   std::string scratch;            // an existing directory
+  OpenKv open_kv = nullptr;       // null: LevelDB
 };
 
 struct Replayed {

@@ -376,7 +376,7 @@ Task<Result<void>> Rescue::find_dump() {
 // Applies the readable ones of these backups of the log to the dump.
 Task<Result<void>> Rescue::add_logs(std::vector<const DumpParts*> logs, std::string dump) {
   Disk& disk = world_.disk();
-  Replay replay{.dump = std::move(dump), .scratch = options_.folder + "/rescued-logs"};
+  Replay replay{.dump = std::move(dump), .scratch = options_.folder + "/rescued-logs", .open_kv = options_.open_kv};
   Result<void> step = co_await pool_->run([&disk, &replay] {
     Result<void> cleared = disk.remove_tree(replay.scratch);
     return cleared ? make_durable_folder(disk, replay.scratch) : cleared;
@@ -403,7 +403,8 @@ Task<Result<RescueResult>> Rescue::all() {
                        .address = options_.address,
                        .master = MasterId(world_.random().next_id()),
                        .wall_ns = world_.clock().wall().ns,
-                       .boot_id = world_.boot_id()};
+                       .boot_id = world_.boot_id(),
+                       .open_kv = options_.open_kv};
   Result<void> step;
   if (from_servers) {
     step = co_await pool_->run([&disk, folder = options_.folder] { return check_free_folder(disk, folder); });

@@ -21,6 +21,7 @@ struct RescueOptions {
   std::string folder, address;     // of the new master
   std::string dump;                // path of a file; empty: the newest one on the chunkservers
   std::vector<Address> servers;    // without `dump`: all chunkservers of the cluster; each must answer
+  OpenKv open_kv = nullptr;        // null: LevelDB
 };
 
 // A chunk on the chunkservers that is newer than the dump.
