@@ -161,7 +161,8 @@ Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
     part.chunk.sequence = *sequence;
   }
   const Result<InodeRecord> file = co_await room_.inode(inode);
-  if (file && room_.least_copies(file->attributes.min_copies) > part.chunk.min_copies) {
+  if (file && (room_.least_copies(file->attributes.min_copies) > part.chunk.min_copies ||
+               file->attributes.goal.copies() < part.chunk.min_copies)) {
     const Result<void> ready = co_await room_.use_level_12();  // gives the copy the file's min_copies
     if (!ready) co_return ready;
   }
