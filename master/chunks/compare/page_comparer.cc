@@ -95,6 +95,7 @@ struct PageComparer::Differences {
 
   std::vector<MarkReplicas::Item> doubtful;  // the page lacks this version, but may be older than the record
   std::vector<ChunkEntry> unsure;            // the replica has this version, but may lack writes
+  std::vector<MarkReplicas::Item> too_new;   // no reader can use these replicas
   std::vector<AddGarbage::Item> garbage;
   std::vector<AddGarbage::Item> old_parts;  // of earlier conversions: garbage, whatever happens to their chunks now
   std::map<ServerId, std::vector<MoveReplicas::Item>> moved;  // by the server that the record names
@@ -187,6 +188,9 @@ void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRe
       break;
     case ReplicaVerdict::kCheckWrites:
       unsure.push_back({status.chunk, *chunk});
+      break;
+    case ReplicaVerdict::kTooNew:
+      too_new.push_back({.chunk = status.chunk, .version = chunk->version});
       break;
     case ReplicaVerdict::kGarbage:
       garbage.push_back({.chunk = status.chunk, .version = status.version});
@@ -322,6 +326,28 @@ Task<void> PageComparer::even_out(NoteSequences::Item uneven) {
   if (!raised) room_.chunk_log.failed("master.repair_failed", raised.error(), "chunk={}", uneven.chunk);
 }
 
+// Readers cannot use such a replica, and repair cannot overwrite it. Each comparison takes one step: the replica is
+// marked, and then leaves the record. It is garbage after the acceptance, unless a chunk without copies adopts it.
+Task<void> PageComparer::drop_too_new(ServerId server, MarkReplicas::Item item) {
+  const auto compare_again = [this, server] {
+    if (LiveServer* live = room_.servers.find(server)) live->ask_again = true;
+  };
+  const ChunkLock lock = co_await room_.lock(item.chunk);
+  const Result<ChunkRecord> chunk = co_await room_.record(item.chunk);
+  if (!chunk || chunk->version != item.version || !chunk->is_on(server)) co_return;
+  if (is_current_on(*chunk, server)) {
+    const Result<void> marked = co_await room_.mark(server, ReplicaState::kMissing, {item});
+    if (marked) compare_again();
+    co_return;
+  }
+  SetReplicas rest{.chunk = item.chunk, .expected_version = item.version, .replicas = {}};
+  for (const ReplicaRecord& replica : chunk->replicas) {
+    if (replica.server != server) rest.replicas.push_back({.server = replica.server, .state = replica.state});
+  }
+  const Result<ReplyBody> dropped = co_await room_.core.propose(std::move(rest));
+  if (dropped) compare_again();
+}
+
 Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   const ServerId server = pass->server;
   if (LiveServer* live = found->newer && pass->routine ? room_.servers.find(server) : nullptr) {
@@ -342,6 +368,8 @@ Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   if (done && !missing->empty()) done = co_await room_.mark(server, ReplicaState::kMissing, *missing);
   if (done && !room_.restoring()) done = co_await find_outdated(pass, std::move(found->unsure));
   if (!done) co_return done;
+  for (const MarkReplicas::Item& item : found->too_new)
+    co_await drop_too_new(server, item);
   // A repair's copy and a clone are logged only when they are complete.
   std::erase_if(found->garbage, [this](const AddGarbage::Item& item) {
     return room_.running.contains(whole_of(item.chunk)) || room_.cloning.contains(item.chunk);

@@ -48,6 +48,7 @@ class PageComparer {
   Task<Result<void>> find_outdated(ChunkPass* pass, std::vector<ChunkEntry> chunks);
   // Bumps the version of an open chunk, and fills the replicas that lack the writes up to `uneven.sequence`.
   Task<void> even_out(NoteSequences::Item uneven);
+  Task<void> drop_too_new(ServerId server, MarkReplicas::Item item);
   Task<Result<void>> resolve(ChunkPass* pass, Differences* found);
 
   ChunkRoom& room_;

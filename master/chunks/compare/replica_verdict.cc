@@ -20,6 +20,10 @@ ReplicaVerdict judge_unnamed_replica(const ReplicaFacts& facts) {
   if (chunk && chunk->pending) return ReplicaVerdict::kKeep;  // the server may be joining
   return ReplicaVerdict::kGarbage;
 }
+
+bool is_too_new(const ReplicaStatus& status, const ChunkRecord& chunk) {
+  return !is_part(status.chunk) && chunk.refs > 0 && status.version > std::max(chunk.version, chunk.highest_version);
+}
 }  // namespace
 
 ReplicaVerdict judge_replica(const ReplicaFacts& facts) {
@@ -28,6 +32,7 @@ ReplicaVerdict judge_replica(const ReplicaFacts& facts) {
   if (facts.restore && (!facts.restore->finished || !named)) return ReplicaVerdict::kKeep;
   if (moved_from(facts)) return ReplicaVerdict::kMoved;
   if (!named) return judge_unnamed_replica(facts);
+  if (is_too_new(facts.status, *facts.chunk)) return ReplicaVerdict::kTooNew;
   if (named->state != ReplicaState::kCurrent) return ReplicaVerdict::kKeep;
   if (facts.status.version < facts.chunk->version) return ReplicaVerdict::kCheckVersion;
   if (may_be_outdated(facts.status, *facts.chunk, !facts.is_routine)) return ReplicaVerdict::kCheckWrites;

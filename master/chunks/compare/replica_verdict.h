@@ -28,6 +28,7 @@ enum class ReplicaVerdict : uint8_t {
   kMoved,         // its disk has moved here or returned, and the record follows it: see moved_from()
   kCheckVersion,  // too old, unless its version was bumped after it was listed
   kCheckWrites,   // has the right version, but may lack writes
+  kTooNew,        // has a version that a recovery of the metadata has missed: take it out of the record
   kGarbage,       // delete it, unless a repair or a clone is creating it
   kOldPart,       // a part from an earlier conversion: delete it in any case
 };

@@ -38,6 +38,7 @@ class ReplicaVerdicts : public ::testing::Test {
     status_ = {.chunk = given.id, .version = given.version, .complete = given.is_complete, .sequence = given.sequence};
     chunk_ = {.state = given.is_open ? ChunkState::kOpen : ChunkState::kSealed,
               .version = 5,
+              .highest_version = given.joiner ? 6U : 5U,
               .session = SessionId{given.granted_to},
               .refs = given.granted_to == 0 ? 1U : 0U,
               .replicas = {{given.named, given.state}},
@@ -66,7 +67,9 @@ TEST_F(ReplicaVerdicts, OnlyAReplicaThatNoRecordNeedsIsDeleted) {
   } rows[] = {
       {"healthy", {}, kKeep},
       {"older", {.version = 4}, kCheckVersion},
-      {"newer", {.version = 6}, kKeep},
+      {"newer", {.version = 6}, kTooNew},
+      {"newer, and marked", {.version = 6, .state = kMissing}, kTooNew},
+      {"newer during a bump", {.version = 6, .joiner = kOther}, kKeep},
       {"lacks writes", {.sequence = 8}, kCheckWrites},
       {"open, after a restart", {.is_open = true}, kCheckWrites},
       {"open, in an audit", {.is_open = true, .is_routine = true}, kKeep},
@@ -118,7 +121,7 @@ TEST_F(ReplicaVerdicts, NothingIsDeletedBeforeARecoveryIsAccepted) {
       {"no record", {.named = {}}, kUnknown, kKeep},
       {"part without a record", {.id = kPart, .named = {}}, kUnknown, kKeep},
       {"older", {.version = 4}, kDiffers, kCheckVersion},
-      {"newer", {.version = 6}, kDiffers, kKeep},
+      {"newer", {.version = 6}, kDiffers, kTooNew},
       {"returned", {.state = kMissing}, kDiffers, kMoved},
       {"joining", {.named = kOther, .joiner = kHere}, kDiffers, kKeep},
       {"surplus", {.named = kOther}, kUnnamed, kKeep},
