@@ -280,6 +280,11 @@ Result<void> attach(const Machine& machine, const CounterRecord& dumped, const C
       if (!is_attached) ++result.removed_before;
       continue;
     }
+    const Result<ChunkRecord> kept = machine.chunk(chunk.chunk, ReadMode::kMayBlock);
+    if (!known && kept && kept->owner != chunk.inode) {  // it was set aside
+      result.uncertain.push_back(chunk);
+      continue;
+    }
     if (!named && has_a_name(machine.inode(chunk.inode, ReadMode::kMayBlock))) lost_and_found.insert(chunk.inode);
     (lost_and_found.contains(chunk.inode) ? result.unnamed : result.attached).push_back(chunk);
     if (!is_written) continue;  // otherwise the file has just got its name

@@ -231,6 +231,34 @@ Result<void> clear_place(Transaction& tx, InodeRecord& inode, uint64_t index, Ch
   return {};
 }
 
+// The version is 0, below all existing ones, so the reports of the servers replace it.
+ChunkRecord record_of(const AttachFound& found, const Attributes& file, SessionId session) {
+  return {.state = ChunkState::kOpen,
+          .session = session,
+          .refs = 1,
+          .goal = file.goal,
+          .min_copies = file.min_copies,
+          .length = found.length,
+          .allocated_bytes = found.allocated_bytes,
+          .owner = found.inode,
+          .index = found.index};
+}
+
+// A writer's private copy of a shared chunk gets its id before its record. If the dump was made in between, the copy
+// looks like a removed chunk, so it is only set aside.
+bool keep_if_private_copy(Transaction& tx, const AttachFound& found, SessionId session) {
+  const std::optional<InodeRecord> inode = tx.inode(found.inode);
+  const std::optional<ChunkRef> ref = tx.ref(found.inode, found.index);
+  if (!inode || !ref || !alive(*inode, found.index, *ref) || ref->chunk > found.chunk) return false;
+  const std::optional<ChunkRecord> source = tx.chunk(ref->chunk);
+  if (!source || found.length == 0 || (!source->shared && !is_frozen(tx, found.inode, *ref))) return false;
+  const ChunkRecord copy = record_of(found, inode->attributes, session);
+  write_chunk(tx, found.chunk, nullptr, copy);
+  if (set_aside(tx, {.chunk = found.chunk, .allocated_bytes = found.allocated_bytes}, copy)) return true;
+  forget_chunk(tx, found.chunk, copy);
+  return false;
+}
+
 }  // namespace
 
 Result<ClusterRecord> restoring_cluster(const Transaction& tx) {
@@ -334,8 +362,10 @@ Reply apply_command(Transaction& tx, const AttachFound& found) {
     if (got_name) return ReplyBody{EmptyReply{}};
     return followed;
   }
-  if (!known && found.chunk.value < found.next_chunk)
+  if (!known && found.chunk.value < found.next_chunk) {
+    if (keep_if_private_copy(tx, found, cluster->restore->session)) return ReplyBody{EmptyReply{}};
     return Error(ErrorCode::kStale, "chunk " + to_string(found.chunk) + " was removed");
+  }
   Result<InodeRecord> inode = find_inode(tx, found.inode);
   if (inode.failed_with(ErrorCode::kStale)) inode = make_found_file(tx, found);
   if (!inode) return inode.error();
@@ -346,16 +376,7 @@ Reply apply_command(Transaction& tx, const AttachFound& found) {
   if (Result<void> cleared = clear_place(tx, *inode, found.index, found.chunk, known.has_value()); !cleared)
     return cleared.error();
   if (known) forget_chunk(tx, found.chunk, *known);  // it was only granted when the dump was made
-  // The version is 0, below all existing ones, so the reports of the servers replace it.
-  ChunkRecord chunk{.state = ChunkState::kOpen,
-                    .session = cluster->restore->session,
-                    .refs = 1,
-                    .goal = a.goal,
-                    .min_copies = a.min_copies,
-                    .length = found.length,
-                    .allocated_bytes = found.allocated_bytes,
-                    .owner = found.inode,
-                    .index = found.index};
+  ChunkRecord chunk = record_of(found, a, cluster->restore->session);
   add_wish(chunk, inode->cold_goal, tx.context().wall_ns);
   write_chunk(tx, found.chunk, nullptr, chunk);
   tx.put_ref(found.inode, found.index,
