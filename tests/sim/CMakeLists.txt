@@ -122,9 +122,10 @@ endforeach()
 
 add_subdirectory(mirror)
 add_subdirectory(rates)
+add_subdirectory(recovery)
 add_subdirectory(survival)
 cairn_test_program(cairn_sim SOURCES sim_main.cc
-  DEPS cairn::mirror_sim cairn::random_workload cairn::survival_sim cairn::allocator CLI11::CLI11)
+  DEPS cairn::mirror_sim cairn::random_workload cairn::recovery_sim cairn::survival_sim cairn::allocator CLI11::CLI11)
 cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 100 LONG 200 ARGS --masters 1)
 # With copies between files.
 cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 LONG 20 ARGS --copies)
@@ -175,6 +176,13 @@ cairn_seeds_test(sim_duplicate_on_failed_disk_seed PROGRAM cairn_sim SEED 574045
 cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 2 ARGS --survival --twice)
 # An operator acts on the status, on df, and on the answers to stops, maintenances and drains.
 cairn_seeds_test(sim_operator_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 300 ARGS --survival --operator)
+# Recoveries of the metadata, with disks that return late.
+cairn_seeds_test(sim_recovery_seeds PROGRAM cairn_sim SEED 1 COUNT 60 LONG 300 ARGS --recovery)
+# A clone with goal 1 gets a private copy of a chunk with min_copies 2.
+cairn_seeds_test(sim_private_copy_seed PROGRAM cairn_sim SEED 89 COUNT 1 ARGS --recovery)
+# The last backup is made while a writer's private copy has an id, but no record.
+cairn_seeds_test(sim_copy_during_backup_seed PROGRAM cairn_sim SEED 229 COUNT 1 ARGS --recovery)
+cairn_seeds_test(sim_recovery_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 1 ARGS --recovery --twice)
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 100 LONG 100 ARGS --kernel --faults none)
 cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 40 LONG 60 ARGS --kernel)

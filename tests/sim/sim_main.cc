@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "tests/sim/mirror/mirror_run.h"
 #include "tests/sim/random_workload.h"
+#include "tests/sim/recovery/recovery_run.h"
 #include "tests/sim/survival/survival_run.h"
 
 namespace cairn {
@@ -35,6 +36,7 @@ struct Arguments {
   bool mirror = false;
   bool survival = false;
   bool has_operator = false;
+  bool recovery = false;
   bool restarts = false;
   double bound = 0;
 };
@@ -45,11 +47,12 @@ double seconds(Duration duration) {
 
 bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& options,
              std::map<std::string, uint64_t>& counts) {
-  auto run_workload = arguments.survival ? survival::run_survival_seed
-                      : arguments.mirror ? mirror::run_mirror_seed
-                      : arguments.trees  ? run_tree_seed
-                      : arguments.kernel ? run_kernel_seed
-                                         : run_seed;
+  auto run_workload = arguments.survival   ? survival::run_survival_seed
+                      : arguments.recovery ? recovery::run_recovery_seed
+                      : arguments.mirror   ? mirror::run_mirror_seed
+                      : arguments.trees    ? run_tree_seed
+                      : arguments.kernel   ? run_kernel_seed
+                                           : run_seed;
   if (arguments.has_operator) run_workload = survival::run_operator_seed;
   RunResult result = run_workload(seed, options);
   for (const auto& [name, count] : result.counts)
@@ -73,6 +76,9 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
   if (!ok && arguments.survival) {
     fmt::print("  {}\n  again: cairn_sim --survival {}--seed {} --masters {} --steps {} --story\n", result.failure,
                arguments.has_operator ? "--operator " : "", seed, result.masters, options.operations);
+  } else if (!ok && arguments.recovery) {
+    fmt::print("  {}\n  again: cairn_sim --recovery --seed {} --steps {} --story\n", result.failure, seed,
+               options.operations);
   } else if (!ok && arguments.mirror) {
     fmt::print("  {}\n  again: cairn_sim --mirror --seed {} --masters {} --steps {} --faults {} --story\n",
                result.failure, seed, options.masters, options.operations, arguments.faults);
@@ -117,6 +123,7 @@ int run(int argc, char** argv) {
   app.add_flag("--operator", arguments.has_operator,
                "With --survival: add maintenances, drains and full disks, and act on the masters' answers")
       ->needs("--survival");
+  app.add_flag("--recovery", arguments.recovery, "Instead: restore the metadata, with disks that return late");
   app.add_option("--bound", arguments.bound,
                  "With --kernel: seconds that a call may take (default: what the worst faults may cost)");
   app.add_flag("--names", arguments.names, "Mounts change names locally, and report to the masters afterwards");
