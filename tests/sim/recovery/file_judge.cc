@@ -239,7 +239,7 @@ void FileJudge::accept() {
   }
   kept_.clear();
   adopted_.clear();
-  // Late parts count only until now.
+  // Late parts count only before the acceptance.
   for (auto& [inode, file] : files_) {
     if (file.due && !file.was_read && !disks_.has_copy(*file.due)) file.due.reset();
   }
