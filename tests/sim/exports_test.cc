@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sim/repair_fixture.h"
+#include "tests/sim/tree_model.h"
 
 namespace cairn {
 namespace {
@@ -261,6 +262,37 @@ TEST_F(Exports, ASyncReportsAClosedFileThatLeftTheExportsBeforeItsWriteBack) {
   cluster.mount_node(1).resume();
   cluster.simulator().run_for(2s);
   EXPECT_FALSE(cluster.run<Result<void>>(1, sync).value());
+}
+
+// Found by `cairn_sim --trees --rules`. The new leader ignored the file's lease, which the mount went on using.
+TEST_F(Exports, AFileThatWasInTheTrashDuringAnElectionCanBeWrittenAgain) {
+  SimCluster cluster(67, {.client = {.names_local = true}});
+  ASSERT_TRUE(cluster.start());
+  auto tree = std::make_shared<Tree>();
+  ASSERT_TRUE(cluster.run<Result<void>>(0, [&](FileSystem&) { return make_tree(cluster.mount_node(0), tree); }));
+  const auto change = [&](const MetaOp& op) {
+    return cluster.run<Result<MutationReply>>(0, [&](FS& fs) { return change_trees(fs, tree->mine, op); }).value();
+  };
+  const auto call = [&](const std::function<Task<Result<void>>(FS&)>& task) { return cluster.run(0, task).value(); };
+  ASSERT_TRUE(change(SetTreeOp{.trash_ms = 600'000}));
+  set(cluster, "/mine");
+  set(cluster, "/", true);
+  cluster.simulator().run_for(4s);
+  const auto mkdir = [&](FS& fs) { return fs.make_directory(tree->mine, "d", 0755, {}); };
+  const InodeId directory = cluster.run<Result<Entry>>(0, mkdir).value()->attributes.inode;
+  const auto create = [&](FS& fs) { return fs.make_node(directory, "f", FileType::kRegular, 0644, 0, {}); };
+  const InodeId file = cluster.run<Result<Entry>>(0, create).value()->attributes.inode;
+  ASSERT_TRUE(call([&](FS& fs) { return overwrite(fs, file, "x"); }));
+  ASSERT_TRUE(call([&](FS& fs) { return fs.unlink(directory, "f"); }));
+  ASSERT_TRUE(call([&](FS& fs) { return fs.remove_directory(tree->mine, "d"); }));
+  cluster.simulator().run_for(4s);
+  cluster.master().crash(Crash::kProcess);
+  cluster.start_master();
+  cluster.simulator().run_for(4s);
+  ASSERT_TRUE(change(RestoreTrashOp{.inode = file, .new_parent = tree->mine, .new_name = "f"}));
+  ASSERT_TRUE(cluster.run<Result<Entry>>(0, [&](FS& fs) { return fs.lookup(tree->mine, "f"); }).value());
+  ASSERT_TRUE(call([&](FS& fs) { return overwrite(fs, file, "longer"); }));
+  EXPECT_TRUE(call([](FS& fs) { return fs.sync_mount(kNever); }));
 }
 
 TEST_F(Exports, AListingFindsAnExportAfterAPageOfHiddenNames) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "fs/client/write/file_writer.h"
 
 namespace cairn {
 
@@ -21,6 +22,12 @@ constexpr uint8_t kToldInVainMax = 4;   // recalls in a row without a use in bet
 
 bool takes_away(const Recall& recall) {
   return recall.kind == RecallKind::kContent || recall.kind == RecallKind::kExclusive;
+}
+
+// Such a file may lie in no export, so that a new leader ignores its lease. It can still return from the trash.
+bool is_removed_and_idle(const Inode& inode) {
+  if (!inode.attributes.inode || inode.attributes.nlink > 0 || inode.in_journal) return false;
+  return inode.uses == 0 && !inode.has_handles() && (!inode.writer() || inode.writer()->idle());
 }
 }  // namespace
 
@@ -232,7 +239,7 @@ std::vector<HeldLease> LeaseKeeper::held() {
   inodes_.each([this, &all](Inode& inode) {
     HeldState& held = inode.lease;
     // Leases in doubt are left out, because another session may have them by now. told() drops them.
-    held.claimed = held.stage == Stage::kHeld || held.stage == Stage::kReturning;
+    held.claimed = (held.stage == Stage::kHeld || held.stage == Stage::kReturning) && !is_removed_and_idle(inode);
     if (held.claimed) all.push_back({.inode = inode.id(), .exclusive = held.tenure != 0});
     inodes_.keep(inode);
   });
