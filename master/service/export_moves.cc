@@ -155,6 +155,16 @@ Task<Result<ExportMoves::Effects>> ExportMoves::prepare(SessionId by, RenameOp r
   co_return effects;
 }
 
+void ExportMoves::add_all_sessions(Effects& effects, const MutationReply& reply) const {
+  if (!reply.new_parent.inode || reply.new_parent.inode == reply.parent.inode) return;
+  for (const Attributes* moved : {&reply.attributes, &reply.replaced}) {
+    if (!moved->inode || moved->type != FileType::kDirectory || moved->nlink == 0) continue;
+    for (const auto& [session, owner] : sessions_.owners()) {
+      if (owner.role == PeerRole::kClient) effects.push_back({.session = session, .tree = moved->inode});
+    }
+  }
+}
+
 Task<void> ExportMoves::finish(SessionId by, Effects effects, TimePoint deadline) {
   std::vector<Recalls::Holding> own, others;
   for (const Effect& effect : effects) {

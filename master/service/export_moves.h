@@ -30,6 +30,8 @@ class ExportMoves {
   // If false, the other functions need not be called.
   bool may_concern(const MetaOp& op) const;
   Task<Result<Effects>> prepare(SessionId by, RenameOp rename, TimePoint deadline);
+  // For a mutation during which the exports have changed: any session may have lost rights in what it has moved.
+  void add_all_sessions(Effects& effects, const MutationReply& reply) const;
   // Call this when the rename is applied.
   Task<void> finish(SessionId by, Effects effects, TimePoint deadline);
 

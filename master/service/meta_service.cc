@@ -235,6 +235,7 @@ void explain(std::vector<MutationReply::Refusal>& refusals, const std::map<size_
 
 Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcRequest rpc) {
   changes_.complete(request, *rpc.connection);
+  const std::shared_ptr<const ExportRules> exports = core_.machine().exports();
   Result<ExportMoves::Effects> moved = ExportMoves::Effects();
   if (moves_.may_concern(request.op))
     moved = co_await moves_.prepare(request.session, std::get<RenameOp>(request.op), rpc.deadline);
@@ -267,6 +268,7 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
     if (reply && action) co_await events_.record(session, std::move(*action), std::move(name));
   }
   ticket->reset();
+  if (reply && exports != core_.machine().exports()) moves_.add_all_sessions(*moved, *reply);
   if (reply && !moved->empty()) co_await moves_.finish(session, std::move(*moved), rpc.deadline);
   if (reply && trashed) able = co_await exports_.follow_restored(trashed, reply->attributes.inode);
   if (!able) co_return able.error();

@@ -295,6 +295,26 @@ TEST_F(Exports, AFileThatWasInTheTrashDuringAnElectionCanBeWrittenAgain) {
   EXPECT_TRUE(call([](FS& fs) { return fs.sync_mount(kNever); }));
 }
 
+// Found by `cairn_sim --trees --rules`. The writer kept its lease, because the move had compared the earlier exports.
+TEST_F(Exports, AWaitingMoveObeysAnExportThatIsAddedMeanwhile) {
+  SimCluster cluster(68, {.mounts = 3});
+  ASSERT_TRUE(cluster.start());
+  auto tree = std::make_shared<Tree>();
+  ASSERT_TRUE(cluster.run<Result<void>>(0, [&](FileSystem&) { return make_tree(cluster.mount_node(0), tree); }));
+  const auto open = [&](FS& fs) { return fs.open(tree->my_file, {.write = true}); };
+  const FS::HandleId handle = cluster.run<Result<FS::Opened>>(1, open).value()->handle;
+  const auto write_byte = [&](FS& fs) { return fs.write(handle, 0, Buffer::copy_of(std::string("x"))); };
+  ASSERT_TRUE(cluster.run<Result<void>>(1, write_byte).value());
+  ASSERT_TRUE(cluster.run<Result<Entry>>(2, [](FS& fs) { return fs.lookup(kRootInode, "mine"); }).value());
+  cluster.mount_node(2).pause();
+  const auto move = [&](FS& fs) { return fs.rename(kRootInode, "mine", tree->other, "mine", 0); };
+  ASSERT_FALSE(cluster.run<Result<void>>(0, move, 100ms));
+  ask(cluster, "master:9400", SetExportRequest{.rule = {.path = "/other", .client = "*", .read_only = true}});
+  cluster.mount_node(2).resume();
+  cluster.simulator().run_for(100ms);
+  EXPECT_TRUE(cluster.run<Result<void>>(1, write_byte).value().failed_with(ErrorCode::kReadOnly));
+}
+
 TEST_F(Exports, AListingFindsAnExportAfterAPageOfHiddenNames) {
   SimCluster cluster(65, {});
   ASSERT_TRUE(cluster.start());
