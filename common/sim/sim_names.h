@@ -20,6 +20,14 @@ class SimNames {
   void set_failing(bool failing) { failing_ = failing; }
   // Gives a name other addresses: those of these nodes.
   void set_addresses(const std::string& name, Dialer::Hosts nodes) { addresses_[name] = std::move(nodes); }
+  // Servers see this IP address as the source of the node's new connections, as exports need it.
+  void set_source_address(const std::string& node, std::string ip) { sources_[node] = std::move(ip); }
+  // The name that a server has for the other side of a connection from `node`.
+  std::string peer_name(const std::string& node, uint64_t connection) const {
+    const auto source = sources_.find(node);
+    if (source == sources_.end()) return node + "#" + std::to_string(connection);
+    return source->second + ":" + std::to_string(1024 + connection % 60'000);
+  }
 
   // See Dialer::Network. A crash of the node drops the answer.
   void look_up(SimNode& node, const std::string& name, Dialer::Answer answer) {
@@ -41,6 +49,7 @@ class SimNames {
   Duration delay_{};
   bool failing_ = false;
   std::map<std::string, Dialer::Hosts> addresses_;
+  std::map<std::string, std::string> sources_;
 };
 
 }  // namespace cairn

@@ -493,7 +493,7 @@ void SimNetwork::knock(std::shared_ptr<Dial> dial) {
   auto connection = std::make_shared<Connection>(dial->node, target);
   connection->id = next_connection_++;
   connections_.emplace(connection->id, connection);
-  connection->names[0] = dial->node.name() + "#" + std::to_string(connection->id);
+  connection->names[0] = names_.peer_name(dial->node.name(), connection->id);
   connection->names[1] = dial->name;
   // Data that the server sends immediately must not arrive before the connection is established.
   connection->ends[1].last_arrival = simulator_.now_ + back;

@@ -123,9 +123,11 @@ endforeach()
 add_subdirectory(mirror)
 add_subdirectory(rates)
 add_subdirectory(recovery)
+add_subdirectory(rules)
 add_subdirectory(survival)
 cairn_test_program(cairn_sim SOURCES sim_main.cc
-  DEPS cairn::mirror_sim cairn::random_workload cairn::recovery_sim cairn::survival_sim cairn::allocator CLI11::CLI11)
+  DEPS cairn::mirror_sim cairn::random_workload cairn::recovery_sim cairn::rules_sim cairn::survival_sim
+       cairn::allocator CLI11::CLI11)
 cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 100 LONG 200 ARGS --masters 1)
 # With copies between files.
 cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 LONG 20 ARGS --copies)
@@ -146,6 +148,9 @@ cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LON
 cairn_seeds_test(sim_handed_over_name_seed PROGRAM cairn_sim SEED 50005583 COUNT 1 ARGS --names)
 # Snapshots, clones, trash and quotas.
 cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 30 LONG 70 ARGS --trees)
+# Exports, claims and quotas change while mounts write.
+cairn_seeds_test(sim_rules_seeds PROGRAM cairn_sim SEED 1 COUNT 120 LONG 300 ARGS --trees --rules --masters 1)
+cairn_seeds_test(sim_rules_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 100 ARGS --trees --rules --masters 3)
 # A sync of the whole mount failed because of a closed file that had just been replaced.
 cairn_seeds_test(sim_replaced_file_seed PROGRAM cairn_sim SEED 294 COUNT 1 ARGS --trees)
 # Lists of changes: a reader follows the tree; and the whole list is compared with the tree after all kinds of faults.

@@ -12,6 +12,7 @@
 #include "tests/sim/mirror/mirror_run.h"
 #include "tests/sim/random_workload.h"
 #include "tests/sim/recovery/recovery_run.h"
+#include "tests/sim/rules/rules_run.h"
 #include "tests/sim/survival/survival_run.h"
 
 namespace cairn {
@@ -33,6 +34,7 @@ struct Arguments {
   bool inotify = false;
   bool names = false;
   bool trees = false;
+  bool rules = false;
   bool mirror = false;
   bool survival = false;
   bool has_operator = false;
@@ -50,6 +52,7 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
   auto run_workload = arguments.survival   ? survival::run_survival_seed
                       : arguments.recovery ? recovery::run_recovery_seed
                       : arguments.mirror   ? mirror::run_mirror_seed
+                      : arguments.rules    ? rule_sim::run_rules_seed
                       : arguments.trees    ? run_tree_seed
                       : arguments.kernel   ? run_kernel_seed
                                            : run_seed;
@@ -86,6 +89,7 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
     fmt::print("  {}\n  again: cairn_sim {}{}{}{}--seed {} --masters {} --steps {} --faults {} --story\n",
                result.failure,
                arguments.kernel   ? "--kernel "
+               : arguments.rules  ? "--trees --rules "
                : arguments.trees  ? "--trees "
                : arguments.copies ? "--copies "
                                   : "",
@@ -117,6 +121,8 @@ int run(int argc, char** argv) {
   app.add_flag("--kernel", arguments.kernel,
                "Instead: applications on mounts with a model of the kernel, and what they may see");
   app.add_flag("--trees", arguments.trees, "Instead: snapshots, clones, a trash and a quota; with or without faults");
+  app.add_flag("--rules", arguments.rules, "With --trees: change exports, claims and quotas while mounts write")
+      ->needs("--trees");
   app.add_flag("--mirror", arguments.mirror, "Instead: two clusters and a mirror; with or without faults");
   app.add_flag("--survival", arguments.survival,
                "Instead: check the masters' claims about losses and stops, in random layouts");
