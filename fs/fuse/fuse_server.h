@@ -83,6 +83,7 @@ class FuseServer {
   bool agreed() const { return agreed_; }
   // Tells what the kernel has offered, once agreed().
   const KernelChannel& kernel() const { return channel_; }
+  KernelInodes& inodes() { return inodes_; }
   // Calls `callback` once, when further requests can be accepted.
   void when_open(std::function<void()> callback);
 

@@ -46,6 +46,20 @@ TEST_F(Replays, OpenNoFileThatIsBeingExecuted) {
   EXPECT_EQ(replayed(), (Kinds{Kind::kModify, Kind::kCloseWrite}));
 }
 
+TEST_F(Replays, ModifyAFileWhoseLastPageMayBeCleared) {
+  write_file("/d/f");
+  const SimKernel::FilePtr reader = open(1, "/d/f", O_RDONLY);
+  ASSERT_EQ("data", read(1, reader));
+  ASSERT_EQ(0, run(0, kernel(0).truncate("/d/f", 2)));
+  ASSERT_EQ(2U, run(1, kernel(1).fstat(reader)).value.size);
+  replayed();
+  KernelInode& known = *mounts_[1]->inodes().find(InodeId(SimKernel::inode_of(reader)));
+  known.report(&KernelSize::read_answered, ByteRange{0, 4096}, 4U);  // a READ overtakes the next write's event
+  ASSERT_NE(0U, known.size().cleared_end());
+  write_file("/d/f");
+  EXPECT_EQ(replayed(), (Kinds{Kind::kModify, Kind::kCloseWrite}));
+}
+
 TEST_F(Replays, UnlinkAWatchedFileOnlyWhenItIsGone) {
   write_file("/f");
   ASSERT_EQ(0, run(0, kernel(0).link("/f", "/g")));

@@ -29,6 +29,7 @@ class KernelMount final : public MountUser {
   // The notifier has closed the connection, which must never be necessary.
   bool gave_up() const { return gave_up_; }
   const std::string& failure() const { return failure_; }
+  KernelInodes& inodes() { return server_.inodes(); }
 
  private:
   void serve();

@@ -50,6 +50,8 @@ void KernelSize::write_arrived(ByteRange range, bool from_mapping, const KernelP
 void KernelSize::read_answered(ByteRange asked, uint64_t bytes) {
   const uint64_t end = asked.begin + bytes;
   if (bytes > 0 && end > min_) read_end_ = std::max(read_end_, end);
+  // If the kernel has another size, it clears the page past `last_` when it applies an answer, even after this READ.
+  if (last_ && min_ < max_ && asked.begin < *last_ && *last_ < end) cleared_end_ = *last_;
   if (end < asked.end) may_end_at(end);
 }
 

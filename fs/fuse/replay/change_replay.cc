@@ -363,6 +363,7 @@ Task<Result<ChangeReplay::Outcome>> ChangeReplay::touch_live(Sight at, Kind kind
       if (modified_ == truth.inode) (void)co_await tasks_.sleep_until(modified_at_ + kModifyPause);
       modified_ = truth.inode;
       modified_at_ = mount_.clock.now();
+      co_await fuse_ops::drop_cleared_page(mount_, mount_.inodes.get(truth.inode));  // or the gate refuses the call
       (void)co_await mount_.file_system.get_attributes(truth.inode);
     }
     if (kind == Kind::kCloseWrite) mount_.replayed_open = truth.inode;

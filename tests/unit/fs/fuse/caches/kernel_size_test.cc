@@ -55,6 +55,17 @@ TEST_F(KernelSizeTest, TheLastPageHasDataPastTheSizeUntilATruncation) {
   EXPECT_EQ(size_.cleared_end(), 0U);
 }
 
+TEST_F(KernelSizeTest, AnAnswerWithAnotherSizeMayClearWhatALaterReadBrings) {
+  for (const uint64_t told : {50, 150}) {
+    KernelSize size = size_;
+    size.told(told, kPages);
+    size.read_answered(kFirstPage, 200);
+    EXPECT_EQ(size.cleared_end(), told);
+  }
+  size_.read_answered(kFirstPage, 200);
+  EXPECT_EQ(size_.cleared_end(), 0U);
+}
+
 TEST_F(KernelSizeTest, OnlyTheWritingThreadKnowsThatItsCallHasEnded) {
   size_.written(200, 7);
   EXPECT_FALSE(size_.is_being_written_to(200, 7));
