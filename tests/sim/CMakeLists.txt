@@ -74,6 +74,7 @@ cairn_test(sim_test
     kernel_signals_test.cc
     kernel_test.cc
     kernel_waits_test.cc
+    known_size_test.cc
     locked_snapshots_test.cc
     locks_test.cc
     longest_lists_test.cc
