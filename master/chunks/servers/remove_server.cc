@@ -25,8 +25,8 @@ std::string loss_of(const RemoveServerReply& found) {
   return fmt::format("{} chunks have no other reachable copy ({})", found.lost, fmt::join(where, "; "));
 }
 
-// Only copies and parts that are known to be readable now count, because other servers may have lost them, too.
-bool is_lost_with(const ServerTable& servers, const ChunkRecord& chunk, ServerId server) {
+// Only copies and parts that can be read now count, because other servers may be lost, too.
+bool is_lost_with(const ChunkRecord& chunk, ServerId server, const auto& is_up) {
   // The intact blocks of a damaged copy or part still count, because readers and decoding need them.
   const auto counts = [&chunk](const ReplicaRecord& piece) {
     return piece.state == ReplicaState::kCurrent || piece.state == ReplicaState::kBad ||
@@ -36,8 +36,7 @@ bool is_lost_with(const ServerTable& servers, const ChunkRecord& chunk, ServerId
       std::ranges::any_of(chunk.pieces(),
                           [&](const ReplicaRecord& piece) { return piece.server == server && counts(piece); }) &&
       (!chunk.is_coded() || std::ranges::count_if(chunk.pieces(), counts) >= chunk.parts.value().layout().code().data);
-  return needed &&
-         !chunk.redundancy([&](ServerId id) { return id != server && servers.copies_count(id); }).is_readable();
+  return needed && !chunk.redundancy([&](ServerId id) { return id != server && is_up(id); }).is_readable();
 }
 
 // An unreachable server that still runs would join again, and delete its copies.
@@ -76,7 +75,12 @@ Task<Result<RemoveServerReply>> remove_server(ChunkRoom& room, RemoveServerReque
     for (const ChunkEntry& entry : *page) {
       if (entry.chunk.refs == 0) continue;  // granted, but not used by a file
       ++found.chunks;
-      if (!is_lost_with(room.servers, entry.chunk, request.server)) continue;
+      if (!is_lost_with(entry.chunk, request.server, [&](ServerId id) { return room.servers.copies_count(id); }))
+        continue;
+      if (!is_lost_with(entry.chunk, request.server, [&](ServerId id) { return room.servers.answers(id); })) {
+        if (request.force) continue;
+        co_return Error(ErrorCode::kBusy, "chunkservers with the other copies are still reporting their chunks");
+      }
       ++found.lost;
       if (entry.chunk.shared) {
         auto ask_owner = [entry](Machine& machine) -> Result<bool> { return has_left_its_owner(machine, entry); };

@@ -83,7 +83,9 @@ TEST_F(RemoveServerTest, ACopyDoesNotCountWhileItsServerIsCompared) {
   servers_.run_for(14s);
   ASSERT_TRUE(servers_.client.ask(CheckServerRequest{.server = ServerId{file.servers[1]}, .report_again = true}));
   servers_.run_for(2s);
-  EXPECT_TRUE(remove(file.servers[0]).failed_with(ErrorCode::kNotEmpty));
+  const Result<RemoveServerReply> refused = remove(file.servers[0]);
+  ASSERT_TRUE(refused.failed_with(ErrorCode::kBusy));
+  EXPECT_TRUE(refused.error().message().contains("still reporting")) << refused.error().message();
 }
 
 TEST_F(RemoveServerTest, ADamagedLastCopyGoesOnlyByForce) {
