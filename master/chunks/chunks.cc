@@ -220,7 +220,7 @@ Task<std::pair<uint64_t, uint64_t>> Chunks::space(Goal goal, uint8_t min_copies)
   const TimePoint until = room.now() + std::chrono::milliseconds(room.options.server_gone_ms);
   const auto lacks_servers = [&] {
     return room.servers.alive_count() < needed ||
-           can_write(room.servers.view(), whole_chunk(needed)).when == Writable::kAfterReturn;
+           can_write(room.servers.view(), {.count_min = needed, .on_one_disk = true}).when == Writable::kAfterReturn;
   };
   while (room.now() < until && std::ranges::any_of(room.servers.ids(), is_silent) && lacks_servers())
     (void)co_await room.work.wait_until(room.clock(), room.now() + kSilencePause);

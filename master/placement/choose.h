@@ -31,7 +31,7 @@ inline constexpr uint64_t kLeastRoomBytes = 4 * kMiB;  // the expected size of a
 // Writers try whole_chunk() first, and every promise that new data can be written rests on it. Most files are smaller,
 // so their last resort is short_chunk().
 inline ChooseRequest whole_chunk(uint32_t min_copies) {
-  return {.count = std::max(min_copies, 1U), .count_min = std::max(min_copies, 1U), .on_one_disk = true};
+  return {.count = std::max(min_copies, 1U), .count_min = std::max(min_copies, 1U)};
 }
 inline ChooseRequest short_chunk(uint32_t min_copies) {
   return {.count = std::max(min_copies, 1U), .count_min = std::max(min_copies, 1U), .room_bytes = kLeastRoomBytes};

@@ -38,7 +38,7 @@ struct ServerView {
 
   bool builds_parts = true;    // false: it runs 0.3.0 or earlier
   bool several_disks = false;  // it can keep two parts of a chunk on different disks
-  uint64_t disk_free_bytes = UINT64_MAX;  // the most of free_bytes that is on one disk
+  uint64_t disk_free_bytes = UINT64_MAX;  // the most that one of its disks has free
 
   uint64_t room_bytes() const { return free_bytes > promised_bytes ? free_bytes - promised_bytes : 0; }
   bool is_alive() const { return health == ServerHealth::kAlive; }

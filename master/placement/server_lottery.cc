@@ -16,13 +16,13 @@ constexpr uint64_t kDraws = 3;  // how well a set can be spread depends on its f
 
 ServerLottery::ServerLottery(const ClusterView& view) {
   uint64_t end = 0;
-  ChooseRequest best{.count = kMaxGoal, .on_one_disk = true};
+  ChooseRequest best{.count = kMaxGoal};
   for (const ServerView& server : view.servers()) {
     if (server.slow) {
       best.excluded.push_back(server.server);
       continue;
     }
-    if (!server.takes_chunks() || !has_room(server, best)) continue;
+    if (!server.takes_chunks() || server.room_bytes() < kChunkSizeBytes) continue;
     end += server.room_bytes() / kMiB + 1;
     tickets_.push_back({.server = server, .end_of_range = end});
   }

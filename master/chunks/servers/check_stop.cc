@@ -72,7 +72,7 @@ Servers servers_without(const ServerTable& table, const std::vector<ServerId>& a
     if (!stops || down) continue;
     stopping.push_back(id);
     // It may not have registered with a new leader yet. Its maintenance is a part of the stop.
-    if (!table.alive(id)) before[i].free_bytes = before[i].disk_free_bytes = kChunkSizeBytes;
+    if (!table.alive(id)) before[i].free_bytes = kChunkSizeBytes;
     before[i].health = ServerHealth::kAlive;
     before[i].accepts_chunks = !server.draining;
   }

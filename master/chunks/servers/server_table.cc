@@ -41,15 +41,16 @@ bool uses_several_disks(const SpaceReport& space) {
   }
   return false;
 }
-}  // namespace
 
+// Early releases report only the sum.
 uint64_t free_on_one_disk(const SpaceReport& space) {
   uint64_t most = 0;
   for (const DiskReport& disk : space.disks) {
     if (disk.free_bytes > most && disk_state(disk) == DiskState::kOk) most = disk.free_bytes;
   }
-  return most == 0 ? space.free_bytes : std::min(most, space.free_bytes);
+  return most == 0 ? space.free_bytes : most;
 }
+}  // namespace
 
 ServerTable::ServerTable(World& world, ServerConnections& connections, Nearness& nearness, Patience patience)
     : world_(world), connections_(connections), nearness_(nearness), patience_(patience) {}

@@ -58,9 +58,6 @@ struct LiveServer {
   RpcClient* client = nullptr;  // never null in a ServerTable
 };
 
-// A chunk must fit on one disk. Early releases report only the sum.
-uint64_t free_on_one_disk(const SpaceReport& space);
-
 // How long a server may be silent. A restarted process returns before `gone_after`, most rebooted machines before
 // `dead_after`.
 struct Patience {

@@ -22,8 +22,9 @@ inline bool is_too_cold_to_write(const ChunkRecord& chunk, size_t usable_copies)
 
 // For the first write to a coded, cold or shared chunk.
 inline Writable when_writable(const ServerTable& servers, const ChunkRecord& chunk) {
-  ChooseRequest request = whole_chunk(chunk.min_copies);
-  request.room_bytes = chunk.allocated_bytes + kLeastRoomBytes;
+  const ChooseRequest request{.count_min = std::max<uint32_t>(chunk.min_copies, 1),
+                              .room_bytes = chunk.allocated_bytes + kLeastRoomBytes,
+                              .on_one_disk = true};
   std::vector<ServerId> holders;
   for (const ReplicaRecord& replica : chunk.replicas) {
     if (replica.state == ReplicaState::kCurrent) holders.push_back(replica.server);

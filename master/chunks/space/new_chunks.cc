@@ -49,7 +49,8 @@ Task<Result<void>> NewChunks::place(GrantChunksOp& op) {
 }
 
 bool NewChunks::room_comes(uint8_t min_copies) {
-  return room_comes(can_write(room_.servers.view(), whole_chunk(room_.least_copies(min_copies))).when);
+  const uint32_t needed = std::max<uint32_t>(room_.least_copies(min_copies), 1);
+  return room_comes(can_write(room_.servers.view(), {.count_min = needed, .on_one_disk = true}).when);
 }
 
 Task<bool> NewChunks::room_comes_for(InodeId inode, uint64_t index) {
@@ -79,7 +80,7 @@ uint8_t NewChunks::unmet_min_copies() const {
   const ClusterView view = room_.servers.view();
   uint8_t unmet = 0;
   for (const auto& [min_copies, at] : refused_at_) {
-    if (room_.now() < at + kRefusalRemembered && !can_write(view, whole_chunk(min_copies))) unmet = min_copies;
+    if (room_.now() < at + kRefusalRemembered && !can_write(view, short_chunk(min_copies))) unmet = min_copies;
   }
   return unmet;
 }

@@ -28,7 +28,7 @@ class NewChunks {
   // When a writer last lacked space that the return of a chunkserver would not provide.
   TimePoint lacked_at() const { return lacked_at_; }
   Task<void> pause();
-  // The highest min_copies for which a writer recently found too few servers, and still would; 0 if there is none.
+  // The highest min_copies for which a writer was recently refused, and would still be; 0 if there is none.
   uint8_t unmet_min_copies() const;
 
  private:

@@ -46,8 +46,9 @@ TEST(CanWrite, TheSecondServerDecides) {
   for (Row row : rows) {
     row.second.server = ServerId{2};
     const ClusterView view({server(1), row.second});
-    EXPECT_EQ(can_write(view, whole_chunk(2)).when, row.new_chunk) << row.name;
-    EXPECT_EQ(can_write(view, whole_chunk(2), std::vector{ServerId{2}}).when, row.as_holder) << row.name;
+    const ChooseRequest request{.count_min = 2, .on_one_disk = true};
+    EXPECT_EQ(can_write(view, request).when, row.new_chunk) << row.name;
+    EXPECT_EQ(can_write(view, request, std::vector{ServerId{2}}).when, row.as_holder) << row.name;
     EXPECT_TRUE(can_write(view, whole_chunk(1))) << row.name;
   }
 }
@@ -83,6 +84,7 @@ void for_random_clusters(const std::function<void(const std::vector<ServerView>&
     }
     ChooseRequest request = whole_chunk(static_cast<uint32_t>(1 + random->below(3)));
     request.count += static_cast<uint32_t>(random->below(2));
+    request.on_one_disk = random->below(2) == 0;
     request.free_percent = random->below(4) == 0 ? 10 : 0;
     if (random->below(4) == 0) request.excluded = {ServerId{1}};
     ++answers[can_write(ClusterView(all), request).when];
@@ -101,7 +103,8 @@ TEST(CanWrite, ServersAreChosenExactlyIfTheAnswerIsYes) {
     EXPECT_GE(chosen->size(), request.count_min);
     for (const ServerId id : *chosen) {
       const ServerView& one = *view.find(id);
-      EXPECT_TRUE(one.health == ServerHealth::kAlive && one.accepts_chunks && one.disk_free_bytes >= kChunkSizeBytes);
+      EXPECT_TRUE(one.health == ServerHealth::kAlive && one.accepts_chunks);
+      EXPECT_GE(request.on_one_disk ? one.disk_free_bytes : one.free_bytes, kChunkSizeBytes);
     }
     EXPECT_TRUE(choose_servers(view, {.count = request.count, .count_min = request.count_min, .room_bytes = kMiB}, 1))
         << "a promise also holds for smaller requests";

@@ -68,9 +68,8 @@ TEST(DiskWarnings, AThousandServersTakeOneLine) {
               ElementsAre("1000 of 1000 chunkservers are nearly full; the fullest is s77: 98 %, 2.0 GiB left"));
 }
 
-TEST(DiskWarnings, AServerIsFullIfNoDiskHasSpaceForAChunk) {
-  std::vector<ServerStatus> servers{server("a", 0), server("b", 100 * kMiB), server("c", 50 * kGiB)};
-  servers[1].space.disks.assign(2, {.free_bytes = 50 * kMiB, .state = "ok"});
+TEST(DiskWarnings, FullServersTakeOneLine) {
+  std::vector<ServerStatus> servers{server("a", 0), server("b", 0), server("c", 50 * kGiB)};
   EXPECT_THAT(disk_texts(servers), ElementsAre(HasSubstr("2 of 3 chunkservers are full")));
   // A chunkserver that is down has a warning of its own, and does not count as full.
   servers[0].alive = servers[1].alive = false;

@@ -50,7 +50,7 @@ class WritableTest : public ::testing::Test {
 };
 
 TEST_F(WritableTest, AllCountTheSameServersAsFull) {
-  for (const std::vector<uint64_t>& disks : {std::vector<uint64_t>{0}, {30 * kMiB}, {50 * kMiB, 50 * kMiB}}) {
+  for (const std::vector<uint64_t>& disks : {std::vector<uint64_t>{0}, {30 * kMiB}, {30 * kMiB, 30 * kMiB}}) {
     SCOPED_TRACE(disks.front());
     leave(3, disks);
     EXPECT_EQ(copies(), 2U);
@@ -64,6 +64,22 @@ TEST_F(WritableTest, AllCountTheSameServersAsFull) {
     EXPECT_THAT(warning("cannot_write"), ::testing::HasSubstr("1 chunkservers accept new chunks, 2 are needed"));
     care(1, ServerCare::kMaintenance, 0);
   }
+}
+
+// Otherwise each new file would make the masters purge the trash.
+TEST_F(WritableTest, SpaceCountsAlthoughItIsSpreadOverDisks) {
+  for (const uint64_t id : {1U, 2U, 3U})
+    leave(id, std::vector<uint64_t>(12, 60 * kMiB));
+  EXPECT_EQ(warning("cannot_write"), "");
+  EXPECT_TRUE(may_stop(1));
+  leave(3, {30 * kMiB});
+  EXPECT_EQ(copies(), 2U) << "the last resort would also use the third server";
+}
+
+TEST_F(WritableTest, AHigherMinCopiesWarnsOnlyAfterARefusal) {
+  leave(3, {30 * kMiB});
+  EXPECT_EQ(copies(3), 3U);
+  EXPECT_EQ(warning("cannot_write"), "");
 }
 
 TEST_F(WritableTest, AFullClusterWarnsButWritersUseItsLastSpace) {
