@@ -25,7 +25,6 @@
 #include "master/chunks/servers/remove_server.h"
 #include "master/chunks/servers/reported_replicas.h"
 #include "master/chunks/servers/server_care.h"
-#include "master/chunks/space/cold_room.h"
 #include "master/chunks/space/fill_forecast.h"
 #include "master/chunks/space/new_chunks.h"
 #include "master/chunks/survival/survival_watch.h"
@@ -258,17 +257,14 @@ Task<Result<OpenChunkReply>> Chunks::open_for_writing(OpenChunkRequest request) 
   const WriterWaits::Work work(parts_->room.writer_waits, request.session);
   for (int attempt = 0;; ++attempt) {
     Result<OpenChunkReply> reply = co_await try_open(request, &open);
-    if (!reply && lacks_room_for_copies(reply.error())) {
-      const bool comes = co_await parts_->new_chunks.room_comes_for(request.inode, request.index);
-      if (!comes) co_return reply;
-      parts_->room.writer_waits.note(request.session);
-      co_return room_is_being_freed();
-    }
+    if (reply) co_return reply;
+    const Error error = co_await parts_->new_chunks.refuse(reply.error(), request.inode, request.index);
+    if (waits_for_room(error)) parts_->room.writer_waits.note(request.session);
     // Meanwhile the chunk became shared or was replaced, or a version bump that the previous leader had begun for
     // another session was completed, so that the chunk is open for that one.
-    bool moved = reply.failed_with(ErrorCode::kConflict) || reply.failed_with(ErrorCode::kBusy);
-    if (!moved) co_return reply;
-    if (attempt == kOpenAttemptsMax) co_return Error(ErrorCode::kOverload, reply.error().message());
+    const bool moved = error.code == ErrorCode::kConflict || error.code == ErrorCode::kBusy;
+    if (!moved) co_return error;
+    if (attempt == kOpenAttemptsMax) co_return Error(ErrorCode::kOverload, error.message());
   }
 }
 

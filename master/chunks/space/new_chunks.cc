@@ -53,11 +53,16 @@ bool NewChunks::room_comes(uint8_t min_copies) {
   return room_comes(can_write(room_.servers.view(), {.count_min = needed, .on_one_disk = true}).when);
 }
 
-Task<bool> NewChunks::room_comes_for(InodeId inode, uint64_t index) {
+Task<Error> NewChunks::refuse(Error error, InodeId inode, uint64_t index) {
+  const bool lacks_room = lacks_room_for_copies(error);
+  if (!lacks_room && error.code != ErrorCode::kTooFewReplicas) co_return error;
   auto ask = [inode, index](Machine& machine, ReadMode mode) { return machine.layout(inode, index, 1, mode); };
   const Result<std::vector<FileChunk>> layout = co_await room_.core.read(ask);
-  if (!layout || layout->empty() || layout->front().index != index) co_return true;  // the next attempt finds out why
-  co_return room_comes(when_writable(room_.servers, layout->front().chunk));
+  const bool found = layout && !layout->empty() && layout->front().index == index;
+  if (found) note_refusal(layout->front().chunk.min_copies);
+  // If the chunk is gone, the next attempt finds out why.
+  const bool waits = lacks_room && (!found || room_comes(when_writable(room_.servers, layout->front().chunk)));
+  co_return waits ? room_is_being_freed() : error;
 }
 
 // If the space is here, the reports are late, or only the disks with the writer's chunk are full. Neither justifies
@@ -101,7 +106,7 @@ Result<void> NewChunks::place_now(GrantChunksOp& op, ChooseRequest (*need)(uint3
     if (i % kChunksTogether == 0 || !std::ranges::all_of(chosen, takes)) {
       Result<std::vector<ServerId>> others = choose_for(op.avoid, request, servers, room_.core.world().random());
       if (!others && placements.empty()) {
-        refused_at_[min_copies] = room_.now();
+        note_refusal(min_copies);
         return others.error();
       }
       if (!others) break;  // grant fewer than requested

@@ -23,8 +23,10 @@ class NewChunks {
   // Call this when a writer finds no space. True if some is being freed, or may return with a chunkserver: the writer
   // should try again after pause(). `min_copies`: the writer's.
   bool room_comes(uint8_t min_copies);
-  // The same after no_room_for_copies(), for this chunk of a file.
-  Task<bool> room_comes_for(InodeId inode, uint64_t index);
+  // The answer to a writer that could not open or decode this chunk of a file: `error`, or room_is_being_freed().
+  Task<Error> refuse(Error error, InodeId inode, uint64_t index);
+  // A writer has found too few chunkservers for a chunk with this min_copies.
+  void note_refusal(uint8_t min_copies) { refused_at_[min_copies] = room_.now(); }
   // When a writer last lacked space that the return of a chunkserver would not provide.
   TimePoint lacked_at() const { return lacked_at_; }
   Task<void> pause();

@@ -2,9 +2,6 @@
 
 #include <utility>
 
-#include "common/rpc/room_hint.h"
-#include "master/chunks/space/cold_room.h"
-
 namespace cairn {
 
 namespace {
@@ -26,9 +23,9 @@ Task<Result<DecodeChunkReply>> Decodings::decode(DecodeChunkRequest request) {
 Task<void> Decodings::run(Key key, std::shared_ptr<Job> job) {
   const auto [session, inode, index] = key;
   Result<void> done = co_await make_copies(session, inode, index);
-  if (!done && lacks_room_for_copies(done.error())) {
-    const bool comes = co_await new_chunks_.room_comes_for(inode, index);
-    if (comes) done = room_is_being_freed();
+  if (!done) {
+    const Error error = co_await new_chunks_.refuse(done.error(), inode, index);
+    done = error;
   }
   // The chunk was decoded, shared or removed meanwhile. Opening it deals with its new state.
   if (done.failed_with(ErrorCode::kConflict) || done.failed_with(ErrorCode::kNotFound)) done = {};

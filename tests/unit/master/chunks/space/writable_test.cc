@@ -119,5 +119,16 @@ TEST_F(WritableTest, AllUseTheMinCopiesOfTheRoot) {
   EXPECT_THAT(warning("cannot_write"), ::testing::HasSubstr("files with min_copies 3"));
 }
 
+TEST_F(WritableTest, AWriterOfAnExistingChunkRevealsItsMinCopies) {
+  ASSERT_TRUE(servers_.client.mutate(SetGoalOp{.inode = kRootInode, .min_copies = 1}));
+  const SimServers::File file = servers_.write("f");
+  servers_[1].kill();
+  servers_[2].kill();
+  servers_.run_for(5s);
+  EXPECT_EQ(warning("cannot_write"), "");
+  ASSERT_FALSE(servers_.client.ask(OpenChunkRequest{.inode = file.inode}));
+  EXPECT_THAT(warning("cannot_write"), ::testing::HasSubstr("files with min_copies 2"));
+}
+
 }  // namespace
 }  // namespace cairn
