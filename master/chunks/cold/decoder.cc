@@ -38,7 +38,7 @@ Result<std::vector<ServerId>> Decoder::choose(const ChunkRecord& chunk, bool for
     if (!server.builds_parts || std::ranges::count(failed, server.server, &BuildOrder::server) > 0)
       request.excluded.push_back(server.server);
   }
-  Result<std::vector<ServerId>> chosen = choose_servers(view, request, room_.core.world().random().next_u64());
+  Result<std::vector<ServerId>> chosen = room_.servers.choose(request, room_.core.world().random().next_u64());
   if (chosen) return chosen;
   if (chosen.failed_with(ErrorCode::kNoSpace) || std::ranges::any_of(failed, found_full)) return no_room_for_copies();
   const std::string reason = failed.empty() ? "too few chunkservers answer" : failed.back().result.error().message();

@@ -178,11 +178,11 @@ Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkR
   const bool cold = !full && is_too_cold_to_write(record, copies);
   if (cold) choose.room_bytes = record.allocated_bytes + kLeastRoomBytes;
   Result<std::vector<ServerId>> chosen =
-      choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
+      room_.servers.choose(choose, room_.core.world().random().next_u64());
   // The write would fail, and most chunks stay short. A long one must not try nearly full servers forever.
   if (!chosen && full && copies < record.min_copies && !pace_.stuck(chunk)) {
     choose.room_bytes = kLeastRoomBytes;
-    chosen = choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
+    chosen = room_.servers.choose(choose, room_.core.world().random().next_u64());
   }
   // The last resort is a server whose replica is damaged or missing.
   const auto is_broken = [&record](ServerId server) {
@@ -190,7 +190,7 @@ Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkR
     return state == ReplicaState::kBad || state == ReplicaState::kMissing;
   };
   if (!chosen && copies < record.min_copies && std::erase_if(choose.members, is_broken) > 0)
-    chosen = choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
+    chosen = room_.servers.choose(choose, room_.core.world().random().next_u64());
   if (chosen) return chosen;
   // As for a new chunk: if only few servers have free space, there are only few copies.
   if (copies >= record.min_copies) return std::vector<ServerId>();

@@ -130,5 +130,16 @@ TEST_F(WritableTest, AWriterOfAnExistingChunkRevealsItsMinCopies) {
   EXPECT_THAT(warning("cannot_write"), ::testing::HasSubstr("files with min_copies 2"));
 }
 
+TEST_F(WritableTest, PromisedSpaceAloneRefusesNoWriterOfAnExistingChunk) {
+  const SimServers::File file = servers_.write("f", /*closed=*/false, /*goal=*/2);
+  const uint64_t third = 1 + 2 + 3 - file.servers[0] - file.servers[1];
+  leave(third, {kChunkSizeBytes + kMiB});
+  ASSERT_EQ(copies(), 3U);
+  const auto replaced = servers_.client.ask(ReplicaFailedRequest{
+      .chunk = file.chunk, .version = servers_.record(file.chunk).version, .failed = {ServerId{file.servers[0]}}});
+  ASSERT_TRUE(replaced) << replaced.error().message();
+  EXPECT_TRUE(servers_.record(file.chunk).is_on(ServerId{third}));
+}
+
 }  // namespace
 }  // namespace cairn
