@@ -143,7 +143,7 @@ uint64_t Balancer::storable_when_level(const std::vector<ServerId>& servers, Goa
   std::vector<ServerRoom> counted;
   for (ServerId id : servers) {
     const LiveServer* server = room_.servers.find(id);
-    if (!room_.servers.alive(id) || server->draining) continue;
+    if (!room_.servers.alive(id) || server->draining || room_.servers.in_maintenance(*server)) continue;
     const SpaceReport& space = server->space;
     if (space.total_bytes < 2 * kChunkSizeBytes) continue;  // too small to accept chunks
     const uint64_t used = fill_then(id, space.total_bytes, space.free_bytes).used_bytes;

@@ -141,5 +141,19 @@ TEST_F(WritableTest, PromisedSpaceAloneRefusesNoWriterOfAnExistingChunk) {
   EXPECT_TRUE(servers_.record(file.chunk).is_on(ServerId{third}));
 }
 
+TEST_F(WritableTest, DfExpectsNoSpaceFromAServerInMaintenance) {
+  servers_.add();
+  leave(3, {0});
+  leave(4, {0});
+  care(2, ServerCare::kMaintenance);
+  servers_.run_for(2s);
+  servers_[1].space.total_bytes += kGiB;  // until the balancer has looked at this growth, it may free space
+  servers_[1].space.free_bytes += kGiB;
+  for (int i = 0; i < 200; ++i) {
+    ASSERT_EQ(servers_.client.ask(StatFsRequest{.inode = kRootInode}).value().free_bytes, 0U);
+    servers_.run_for(10ms);
+  }
+}
+
 }  // namespace
 }  // namespace cairn
