@@ -5,9 +5,11 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/coding/code.h"
 #include "common/proto/disk_state.h"
 #include "master/placement/parts_plan.h"
 #include "master/placement/repair_plan.h"
+#include "master/redundancy/spread.h"
 
 namespace cairn {
 
@@ -27,6 +29,17 @@ uint64_t growth_by_draining(const ServerTable& servers, const ClusterView& view)
       all_compress &= !live->space.disks.empty() && std::ranges::all_of(live->space.disks, &DiskReport::compresses);
   }
   return all_compress ? 0 : saved;
+}
+
+// The highest goal of the chunks that are stored in copies, or the default goal if that is higher.
+Goal highest_goal(const Machine& machine) {
+  Goal highest = machine.cluster().default_goal;
+  const Census census = machine.census();
+  for (const auto& [spread, amount] : census.amounts) {
+    const Goal goal = Spread::unpack(spread).goal;
+    if (amount.chunks > 0 && !code_of(goal)) highest = highest.at_least(goal);
+  }
+  return highest;
 }
 
 // The reason why the server's chunks cannot all move to other servers; empty if they can.
@@ -135,7 +148,7 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const Survival
   log_info("master.server_care", "server={} draining={} maintenance_ms={}", request.server, care.draining,
            request.for_ms);
   if (drains) {
-    const Goal goal = room.core.machine().cluster().default_goal;
+    const Goal goal = highest_goal(room.core.machine());
     const bool has_parts = room.core.machine().counters().cold.coded_chunks() > 0;
     reply.warning = what_hinders(room.servers, request.server, goal, has_parts);
   } else if (request.care == ServerCare::kMaintenance && request.for_ms > 0) {

@@ -155,5 +155,14 @@ TEST_F(WritableTest, DfExpectsNoSpaceFromAServerInMaintenance) {
   }
 }
 
+TEST_F(WritableTest, ADrainWarnsOfDataWithAHigherGoalThanTheDefault) {
+  servers_.add();
+  servers_.run_for(2s);
+  EXPECT_EQ(care(1, ServerCare::kDrain), "");
+  care(1, ServerCare::kUndrain);
+  servers_.write("f", /*closed=*/true, /*goal=*/4);
+  EXPECT_THAT(care(1, ServerCare::kDrain), ::testing::HasSubstr("files with goal 4 stay"));
+}
+
 }  // namespace
 }  // namespace cairn
