@@ -9,7 +9,7 @@ namespace cairn::survival {
 
 namespace {
 
-// The manual calls a chunkserver full if it has no space for a whole chunk.
+// The manual calls a chunkserver full if none of its disks has space for a whole chunk.
 constexpr uint64_t kSpaceIfNotFull = kChunkSizeBytes + kMiB;
 constexpr uint64_t kUnusedBytes = 4 * kMiB;      // a chunkserver with less gets no new chunks
 constexpr uint64_t kFilledBytesMax = 24 * kMiB;  // more would take too long
@@ -28,13 +28,13 @@ std::optional<StatusReply> Beliefs::informed_status() {
   return std::nullopt;
 }
 
-size_t Beliefs::known_takers(const StatusReply& status, uint64_t free_bytes) {
-  Numbers takers = scene_.takers(free_bytes);
+Numbers Beliefs::known_takers(const StatusReply& status) {
+  Numbers takers = scene_.takers();
   std::erase_if(takers, [&](size_t server) {
     const auto shown = std::ranges::find(status.servers, scene_.id_of(server), &ServerStatus::server);
     return shown == status.servers.end() || !shown->alive || !scene_.servers.is_registered(server);
   });
-  return takers.size();
+  return takers;
 }
 
 // ---- the status
@@ -44,9 +44,12 @@ void Beliefs::believe_status() {
   if (!status) return;
   if (says_cannot_write(*status)) {
     scene_.count("status: cannot write");
-    const size_t takers = known_takers(*status, kSpaceIfNotFull);
-    if (takers >= scene_.files.highest_min_copies())
-      scene_.fail(fmt::format("the status warns that data cannot be written, but {} chunkservers take it", takers));
+    Numbers takers = known_takers(*status);
+    std::erase_if(takers, [this](size_t server) {
+      return scene_.servers.space(server).free_bytes < kSpaceIfNotFull * scene_.servers.places({server}).size();
+    });
+    if (takers.size() >= scene_.files.highest_min_copies())
+      scene_.fail("the status warns that data cannot be written, but " + loss_of(takers).text() + " take it");
     return;
   }
   const bool is_healthy = warnings_of(*status).empty() && status->survival.value_or(Survival()).known;
@@ -74,11 +77,10 @@ void Beliefs::check_healthy() {
   }
 }
 
-// The status knows of a min_copies above that of the cluster or the root only after it has refused a write.
+// The status knows of a min_copies above that of the root only after it has refused a write.
 void Beliefs::write_without_warning(InodeId inode) {
   const size_t needed = scene_.min_copies_of(inode);
-  const size_t known = std::min<size_t>(scene_.settings.default_min_copies, scene_.min_copies_of(kRootInode));
-  if (needed <= std::max(known, scene_.takers().size()))
+  if (needed <= std::max(scene_.min_copies_of(kRootInode), scene_.takers().size()))
     return history_.expect_writable({inode}, "although the status has no warning about writing");
   if (scene_.random->chance(1, 2)) return;  // a refusal takes long
   const bool creates = std::ranges::count(scene_.files.directories(), inode) > 0;
@@ -105,7 +107,7 @@ void Beliefs::believe_df() {
   const std::optional<StatusReply> status = informed_status();
   if (!status) return;
   const InodeId directory = scene_.any_of(scene_.files.directories());
-  const bool has_space = known_takers(*status, kSpaceForWriters) >= scene_.min_copies_of(directory);
+  const bool has_space = known_takers(*status).size() >= scene_.min_copies_of(directory);
   if (scene_.random->chance(1, 4)) {
     scene_.tell(std::string("fault: the leader restarts"));
     const size_t leader = scene_.cluster.leading_master().value();

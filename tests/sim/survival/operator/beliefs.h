@@ -23,8 +23,8 @@ class Beliefs {
  private:
   // Nullopt while the masters cannot know of a recent loss.
   std::optional<StatusReply> informed_status();
-  // The takers with this much free space that have registered with the leader.
-  size_t known_takers(const StatusReply& status, uint64_t free_bytes);
+  // The takers that have registered with the leader.
+  Numbers known_takers(const StatusReply& status);
   void check_healthy();
   void write_without_warning(InodeId inode);
   void fill(InodeId directory, uint64_t promised_bytes, const std::string& after);
