@@ -110,13 +110,17 @@ Result<std::string> UserFiles::write(InodeId inode) {
   return write(inode, random_.chance(1, 2) ? size : random_.below(size), 1 + random_.below(500));
 }
 
-Result<std::string> UserFiles::write(InodeId inode, size_t offset, size_t size) {
+Result<std::string> UserFiles::write_and_keep_open(InodeId inode) {
+  return write(inode, 0, 1, /*keeps_open=*/true);
+}
+
+Result<std::string> UserFiles::write(InodeId inode, size_t offset, size_t size, bool keeps_open) {
   const auto file = std::ranges::find(files_, inode, &UserFile::inode);
   std::string data(std::min(size, kRandomBytesMax), 0);
   std::ranges::generate(data, [this] { return static_cast<char>(random_.next_u64()); });
   while (data.size() < size)
     data += data.substr(0, size - data.size());
-  const bool stays_open = random_.chance(1, 5);
+  const bool stays_open = keeps_open || random_.chance(1, 5);
   const std::string doing = fmt::format("writing {} (inode {} in {})", file->name, inode.value, file->directory.value);
   const Result<void> done =
       on_writer<void>([&](FileSystem& fs) { return write_and_sync(fs, *file, offset, data, stays_open); });

@@ -42,6 +42,7 @@ class UserFiles {
   // These return what they have done, for the story. A file whose write fails is abandoned.
   Result<std::string> create(InodeId directory, size_t bytes = 0);  // at most 1 MiB; 0: a few blocks
   Result<std::string> write(InodeId inode);
+  Result<std::string> write_and_keep_open(InodeId inode);
   Result<std::string> change_goal();
   Result<std::string> take_snapshot();
   Result<std::string> remove(InodeId inode);
@@ -61,7 +62,7 @@ class UserFiles {
  private:
   template <class T>
   Result<T> on_writer(std::function<Task<Result<T>>(FileSystem&)> call);
-  Result<std::string> write(InodeId inode, size_t offset, size_t size);
+  Result<std::string> write(InodeId inode, size_t offset, size_t size, bool keeps_open = false);
   SetGoalOp draw_goal(InodeId inode);
 
   SimCluster& cluster_;

@@ -10,6 +10,7 @@ namespace {
 constexpr Duration kDrainEndsWithin = std::chrono::minutes(3);
 constexpr Duration kGrantsEndWithin = std::chrono::minutes(7);  // the manual's six minutes, and one more
 constexpr Duration kCountedWithin = 4s;
+constexpr Duration kWritePeriod = 10s;  // an idle chunk would be sealed later, and then move like any other
 
 bool has_piece_on(const PlacedChunk& chunk, size_t server) {
   return std::ranges::any_of(chunk.pieces, [server](const std::vector<Place>& at) { return at[0].server == server; });
@@ -84,10 +85,21 @@ bool Drains::is_shown_emptied(size_t server) {
          });
 }
 
+// As a running database does.
+void Drains::write_open_files() {
+  const std::set<InodeId> writable = scene_.writable_with(scene_.takers().size());
+  for (const UserFile& file : std::vector(scene_.files.all())) {
+    if (file.handle == 0 || !writable.contains(file.inode)) continue;
+    if (!scene_.tell(scene_.files.write_and_keep_open(file.inode))) scene_.fail("a write fails during a drain");
+    scene_.count("drains: writes meanwhile");
+  }
+}
+
 bool Drains::wait_for_drain(size_t server, bool has_warned) {
   const TimePoint began = scene_.simulator().now();
   const bool waits_for_grants = scene_.random->chance(1, 10);
   std::optional<TimePoint> moved_at;
+  TimePoint written_at = began;
   while (scene_.ok() && !is_shown_emptied(server) && history_.wait_for_leader()) {
     const TimePoint now = scene_.simulator().now();
     const std::vector<PlacedChunk> left = chunks_on(server);
@@ -95,6 +107,10 @@ bool Drains::wait_for_drain(size_t server, bool has_warned) {
     if (due != left.end() && now > began + kDrainEndsWithin) {
       scene_.fail(fmt::format("the drain of server{} {}: {}", server,
                               can_leave(*due) ? "does not end" : "is stuck without a warning", due->text()));
+    }
+    if (due != left.end() && now > written_at + kWritePeriod) {
+      write_open_files();
+      written_at = now;
     }
     if (due == left.end() && !moved_at) moved_at = now;
     const bool is_patient = waits_for_grants && left.empty() && !scene_.files.has_abandoned();

@@ -25,6 +25,7 @@ class Drains {
   bool has_plenty_of_space();
   std::vector<PlacedChunk> chunks_on(size_t server);
   bool is_shown_emptied(size_t server);
+  void write_open_files();
   // Returns whether the status calls the chunkserver emptied.
   bool wait_for_drain(size_t server, bool has_warned);
   void stop_emptied(size_t server);
