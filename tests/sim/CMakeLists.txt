@@ -181,7 +181,11 @@ cairn_seeds_test(sim_rebooted_disk_seed PROGRAM cairn_sim SEED 57400709 COUNT 1 
 cairn_seeds_test(sim_duplicate_on_failed_disk_seed PROGRAM cairn_sim SEED 57404523 COUNT 1 ARGS --survival)
 cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 2 ARGS --survival --twice)
 # An operator acts on the status, on df, and on the answers to stops, maintenances and drains.
-cairn_seeds_test(sim_operator_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 300 ARGS --survival --operator)
+cairn_seeds_test(sim_operator_seeds PROGRAM cairn_sim SEED 1 COUNT 40 LONG 300 ARGS --survival --operator)
+# The chunks that a mount got in advance are only on a chunkserver that is drained.
+cairn_seeds_test(sim_operator_granted_seed PROGRAM cairn_sim SEED 56 COUNT 1 ARGS --survival --operator)
+# The only copy of an open chunk is on a chunkserver that is drained.
+cairn_seeds_test(sim_operator_open_chunk_seed PROGRAM cairn_sim SEED 111 COUNT 1 ARGS --survival --operator)
 # Recoveries of the metadata, with disks that return late.
 cairn_seeds_test(sim_recovery_seeds PROGRAM cairn_sim SEED 1 COUNT 60 LONG 300 ARGS --recovery)
 # A clone with goal 1 gets a private copy of a chunk with min_copies 2.
