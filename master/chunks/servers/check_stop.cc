@@ -96,8 +96,8 @@ std::vector<ServerId> may_be_dropped(const ChunkRecord& chunk, const auto& is_up
 
 // A chunk counts for the first of its servers that is `asked` about. That choice must not depend on which are up,
 // because this can change between two pages.
-void judge(const Machine& machine, const ChunkEntry& entry, const Servers& servers, const CheckStopRequest& asked,
-           CheckStopReply& reply) {
+void judge(const Machine& machine, const ChunkEntry& entry, const Servers& servers, const Writability& left,
+           const CheckStopRequest& asked, CheckStopReply& reply) {
   const ChunkRecord& chunk = entry.chunk;
   const auto stays = [&](ServerId id) { return servers.after.is_alive(id); };
   const auto is_up = [&](ServerId id) { return stays(id) || contains(servers.stopping, id); };
@@ -118,9 +118,9 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
   ++reply.chunks;
   const std::vector<ServerId> dropped = may_be_dropped(chunk, is_up, stays);
   const Redundancy after = chunk.redundancy([&](ServerId id) { return stays(id) && !contains(dropped, id); });
-  const auto others = std::ranges::count_if(
-      can_write(servers.after, whole_chunk(1)).takers,
-      [&](const ServerView* taker) { return !chunk.replica_on(taker->server) || contains(dropped, taker->server); });
+  const auto others = std::ranges::count_if(left.takers, [&](const ServerView* taker) {
+    return !chunk.replica_on(taker->server) || contains(dropped, taker->server);
+  });
   // In a full cluster a coded chunk cannot be written now, so the stop changes nothing for writers.
   const bool suits_writers = after.is_writable(static_cast<uint64_t>(others)) ||
                              (chunk.is_coded() && after.is_readable() && !now.is_writable(takers_in(servers.before)));
@@ -196,8 +196,9 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
       if (reply.next.value < kInodePages) {
         Result<std::vector<ChunkEntry>> entries = machine.chunks_on(request.server, reply.next, kListedAtOnce);
         if (!entries) return entries.error();
+        const Writability left = can_write(servers.after, whole_chunk(1));
         for (const ChunkEntry& entry : *entries)
-          judge(machine, entry, servers, request, reply);
+          judge(machine, entry, servers, left, request, reply);
         reply.last = entries->size() < kListedAtOnce;
         if (!entries->empty()) reply.next = entries->back().id;
         if (!reply.last || !inodes_matter || reply.unreadable + reply.unwritable > 0) return reply;
