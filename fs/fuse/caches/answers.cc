@@ -13,7 +13,7 @@ bool Answers::grows_by_notices(const KernelInode& inode, const Attributes& attri
 Answers::Told Answers::to_tell(const KernelInode& directory, const KernelInode& inode, const Attributes& attributes,
                                EntryTimes allowed) {
   Told told{.attributes = attributes, .times = {.attributes = inode.attribute_time(allowed.attributes)}};
-  if (inode.late_before(attributes.size) ||
+  if (inode.late_before(attributes.size) || inode.size().cleared_end() != 0 ||
       (inode.size().may_end_before(attributes.size) && grows_by_notices(inode, attributes)))
     told.times.attributes = Duration::zero();
   // The names of a file with many links are not all stored, so a recall must wait for their timeouts.

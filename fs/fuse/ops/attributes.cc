@@ -25,6 +25,8 @@ void give_bytes(Reply& reply, std::string_view value, size_t size) {
 constexpr int kOwnersMax = 10;
 // After two waits for late answers, a SETATTR has begun after the GETATTR that waits, so its size is new enough.
 constexpr int kLateWaitsMax = 2;
+// A program that keeps loading from the last page brings it back after each drop. A GETATTR must still end.
+constexpr int kDropsMax = 8;
 
 // For a removed directory: the last attributes that the kernel received. Otherwise returns `error`.
 // A removed directory still needs attributes for fstat(2), and for each path walk that starts in it ("cd ..").
@@ -57,7 +59,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
   if (mount.moves.must_wait(reply.caller())) co_await mount.moves.wait_for_move(reply.caller());
   Result<AttributesView> view = co_await mount.file_system.get_attributes(inode);
   uint64_t end = kFileEnd;  // the size that a read needs, or 0 after a notice; later growth does not count
-  for (int waits = 0; view;) {
+  for (int waits = 0, drops = 0; view;) {
     InodeRef known = mount.inodes.get(inode);
     const KernelSize& kernel = known->size();
     const std::optional<LateAnswer> late = known->late_before(view->attributes.size);
@@ -69,7 +71,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
     const bool may_lack_size = kernel.may_end_before(size) || kernel.is_being_written_to(size, reply.caller());
     const bool needs_notice = end > 0 && may_lack_size && mount.answers.grows_by_notices(*known, view->attributes);
     end = std::min(end, size);
-    if (kernel.cleared_end() != 0) {
+    if (kernel.cleared_end() != 0 && drops++ < kDropsMax) {
       co_await drop_cleared_page(mount, known);  // a larger size would reveal its zeros
     } else if (late && size != late->size) {
       co_await mount.notifier.wait_until_applied(known, *late);
