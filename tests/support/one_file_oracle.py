@@ -231,6 +231,14 @@ class Oracle:
         shown = [end.begin for end in ends if not any(overlap(end, append) for append in appends)]
         return any(cut.end > max(shown, default=-math.inf) and cut.size < size for cut in self.elsewhere(call, "truncate"))
 
+    def may_be_cleared(self, read, cell):
+        """Whether this kernel may have got a size while it was reading the cell, just after another mount had appended it."""
+        appends = [append for append in self.changes[cell] if append.kind == "append" and append.mount != read.mount]
+        fills = [fill for fill in self.on_mount(read, "read", "load") if self.still_cached(fill, read)]
+        sizes = self.on_mount(read, "stat", "seek", "read", "open", "truncate", "chmod", "utime", "link", "unlink")
+        return any(size.worker != fill.worker and overlap(size, fill) and overlap(size, append)
+                   for append in appends for fill in fills for size in sizes)
+
     def gap_of_small_size(self, call):
         if call.kind == "read" and any(overlap(call, other) for other in self.on_mount(call, "link", "chmod", "utime")):
             return "a read ends at the old size beside a change of attributes"
@@ -252,6 +260,8 @@ class Oracle:
             return "zeros where another mount has just truncated"
         if any(cut.size <= cell and overlap(cut, read) for cut in self.on_mount(read, "truncate")):
             return "zeros where this mount is truncating"
+        if self.elsewhere(read, "chmod") and self.may_be_cleared(read, cell):
+            return "zeros in the newest bytes after another mount's chmod"
         if cell >= LOG and self.may_be_delayed(read, "link"):
             return "zeros after a delayed link"
         for extension in self.on_mount(read, "append", "allocate") if CLEARS_TAILS and cell >= LOG else ():
