@@ -268,6 +268,7 @@ Task<Sys<uint64_t>> SimKernel::write_pages(FilePtr file, uint64_t offset, std::s
       std::copy_n(data.begin() + static_cast<ptrdiff_t>(done), part,
                   page->data.begin() + static_cast<ptrdiff_t>(at % kSimPageBytes));
       if (part == kSimPageBytes) page->up_to_date = true;
+      page->written_past_end = at + part > inode->size;
       pages.push_back(page);
       done += part;
       if (page->up_to_date) {
@@ -286,6 +287,8 @@ Task<Sys<uint64_t>> SimKernel::write_pages(FilePtr file, uint64_t offset, std::s
     }
     if (held) unlock_page(*inode, *held);
   }
+  for (const auto& [index, page] : inode->pages)
+    page->written_past_end = false;
   written(*inode, done > 0 ? offset + done : 0);
   co_return Sys<uint64_t>{.error = done > 0 ? 0 : error, .value = done};
 }
@@ -339,8 +342,10 @@ Task<int> SimKernel::write_back(InodePtr inode, PagePtr page) {
   page->dirty = false;
   const uint64_t at = page->index * kSimPageBytes;
   if (!file || at >= inode->size) co_return 0;
-  if (settings_.clears_tail && inode->size - at < kSimPageBytes)
+  if (settings_.clears_tail && inode->size - at < kSimPageBytes) {
     std::fill(page->data.begin() + static_cast<ptrdiff_t>(inode->size - at), page->data.end(), '\0');
+    if (page->written_past_end && settings_.on_cleared_write) settings_.on_cleared_write(inode->number);
+  }
   page->write_back = true;
   ++file->write_backs;
   if (inode->no_write) ++held_back_;
@@ -409,6 +414,7 @@ Task<int> SimKernel::store(FilePtr file, uint64_t offset, std::string data, bool
 
 Task<int> SimKernel::fsync(FilePtr file) {
   co_await pause();
+  const RwLock::Hold lock = co_await RwLock::exclusive(file->inode->lock);
   int failed = co_await write_back_all(file->inode);
   Answer answer = co_await ask(FUSE_FSYNC, file->inode->number, bytes_of(fuse_fsync_in{.fh = file->handle}));
   co_return failed != 0 ? failed : answer.error;

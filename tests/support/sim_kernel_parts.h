@@ -16,8 +16,9 @@ struct SimKernel::Page {
   bool in_cache = true;
   bool up_to_date = false;
   bool locked = false;
-  bool dirty = false;       // by a store through a mapping
-  bool write_back = false;  // its WRITE is in progress, or waits for a truncation
+  bool dirty = false;             // by a store through a mapping
+  bool write_back = false;        // its WRITE is in progress, or waits for a truncation
+  bool written_past_end = false;  // by a write() that has not raised the size yet
   std::array<char, kSimPageBytes> data{};
 };
 
@@ -56,8 +57,8 @@ struct SimKernel::Inode : std::enable_shared_from_this<SimKernel::Inode> {
   std::shared_ptr<RwLock> one_at_a_time;  // for directories without parallel_dirops; also shared with its holders
   // Directories only.
   std::map<std::string, DentryPtr> names;
-  std::set<std::string> looked_up;  // lookups in progress
-  std::string mounted;              // the path under which another filesystem was mounted here
+  std::set<std::string> looked_up;                    // lookups in progress
+  std::string mounted;                                // the path under which another filesystem was mounted here
   std::optional<std::map<std::string, bool>> events;  // see last_events(); no value: it is not watched
   // A directory has only one name.
   std::weak_ptr<Inode> parent;
