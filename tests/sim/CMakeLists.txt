@@ -17,6 +17,8 @@ cairn_library(random_workload
     faults/table_damage.cc
     file_model.cc
     hidden_names.cc
+    kernel_choices.cc
+    kernel_content.cc
     kernel_events.cc
     kernel_history.cc
     kernel_locks.cc
@@ -144,7 +146,6 @@ cairn_seeds_test(sim_replaced_copy_seed PROGRAM cairn_sim SEED 49001684 COUNT 1)
 cairn_seeds_test(sim_marked_survivor_seed PROGRAM cairn_sim SEED 74000394 COUNT 1)
 # Mounts change names locally.
 cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LONG 100 ARGS --names)
-cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LONG 100 ARGS --kernel --names)
 # The power fails while a change waits for the new leader.
 cairn_seeds_test(sim_handed_over_name_seed PROGRAM cairn_sim SEED 50005583 COUNT 1 ARGS --names)
 # Snapshots, clones, trash and quotas.
@@ -157,8 +158,8 @@ cairn_seeds_test(sim_replaced_file_seed PROGRAM cairn_sim SEED 294 COUNT 1 ARGS 
 # Lists of changes: a reader follows the tree; and the whole list is compared with the tree after all kinds of faults.
 cairn_seeds_test(sim_changes_trees_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --trees --changes)
 cairn_seeds_test(sim_changes_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 60 ARGS --names --changes)
-cairn_seeds_test(sim_changes_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --kernel --restarts --names --inotify)
-cairn_seeds_test(sim_inotify_seeds PROGRAM cairn_sim SEED 1 COUNT 8 LONG 60 ARGS --kernel --inotify)
+cairn_seeds_test(sim_changes_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --kernel --restarts --inotify)
+cairn_seeds_test(sim_inotify_seeds PROGRAM cairn_sim SEED 1 COUNT 8 LONG 60 ARGS --kernel --sync-names --inotify)
 # Two clusters and a mirror.
 cairn_seeds_test(sim_mirror_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 80 ARGS --mirror)
 # A chunk is open in a dump, and deleted before the import.
@@ -196,25 +197,10 @@ cairn_seeds_test(sim_recovery_same_seed_same_trace PROGRAM cairn_sim SEED 1000 C
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 100 LONG 100 ARGS --kernel --faults none)
 cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 40 LONG 60 ARGS --kernel)
-# The kernel takes the size in the reply to a chmod 140 ms late, during a read.
-cairn_seeds_test(sim_late_chmod_seed PROGRAM cairn_sim SEED 76001142 COUNT 1 ARGS --kernel --masters 1)
-# Another mount creates a name again before this kernel has processed its removal.
-cairn_seeds_test(sim_late_unlink_seed PROGRAM cairn_sim SEED 74100914 COUNT 1 ARGS --kernel --names --masters 1)
+cairn_seeds_test(sim_kernel_sync_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LONG 100 ARGS --kernel --sync-names)
 # Their processes die at random messages, and are replaced.
-# Two mounts remove the last two names of a file at the same time.
-cairn_seeds_test(sim_last_names_seed PROGRAM cairn_sim SEED 34009554 COUNT 1 ARGS --kernel --names --masters 1)
-cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 40 ARGS --kernel --restarts --faults none)
-cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 LONG 30 ARGS --kernel --restarts --names)
-# A process dies in a new session, while a change of the previous session still waits for its answer.
-cairn_seeds_test(sim_ended_change_seed PROGRAM cairn_sim SEED 900006198 COUNT 1 ARGS --kernel --restarts)
-# A process dies while it waits for a lock, and the program then stops waiting.
-cairn_seeds_test(sim_dead_wait_seed PROGRAM cairn_sim SEED 900005491 COUNT 1 ARGS --kernel --restarts)
-# A new process cuts a chunk at its limit, and writes the same data again.
-cairn_seeds_test(sim_rewritten_cut_seed PROGRAM cairn_sim SEED 900007383 COUNT 1 ARGS --kernel --restarts)
-# The request of a dead process to open a chunk overtakes that of the next process.
-cairn_seeds_test(sim_overtaking_open_seed PROGRAM cairn_sim SEED 900008745 COUNT 1 ARGS --kernel --restarts)
-# Two short partitions, with no time to reconnect in between, end a session.
-cairn_seeds_test(sim_two_partitions_seed PROGRAM cairn_sim SEED 56200183 COUNT 1 ARGS --kernel)
+cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 40 ARGS --kernel --restarts --sync-names --faults none)
+cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 LONG 30 ARGS --kernel --restarts)
 cairn_seeds_test(sim_kernel_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --kernel --twice)
 cairn_seeds_test(sim_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --twice)
 add_subdirectory(group)

@@ -18,7 +18,7 @@ std::string cells_of(uint64_t write, uint64_t offset, uint64_t bytes) {
   std::string out(bytes, '\0');
   if (write == 0) return out;
   for (uint64_t at = 0; at < bytes; at += kCellBytes) {
-    uint64_t cell = (offset + at) / kCellBytes;
+    const uint64_t cell = write >= kAppended ? 0 : (offset + at) / kCellBytes;
     std::fill_n(out.begin() + static_cast<ptrdiff_t>(at), kCellBytes, filler(write, cell));
     std::memcpy(out.data() + at, &write, sizeof write);
     std::memcpy(out.data() + at + sizeof write, &cell, sizeof cell);
@@ -40,6 +40,12 @@ Register::Register(uint64_t value) {
 Register::Change Register::begin(uint64_t value, TimePoint now, std::vector<uint64_t> on_the_way) {
   changes_[next_] = {.value = value, .began = now, .on_the_way = std::move(on_the_way)};
   return next_++;
+}
+
+Register::Change Register::begin_growth(uint64_t value, TimePoint now, std::vector<uint64_t> on_the_way) {
+  const Change change = begin(value, now, std::move(on_the_way));
+  changes_[change].grows = is_size_ = true;
+  return change;
 }
 
 void Register::acknowledge(Change change, TimePoint now) {
@@ -69,35 +75,58 @@ void Register::doubt(Change change) {
 
 std::vector<uint64_t> Register::possible(TimePoint now) const {
   std::vector<uint64_t> values;
-  for (const auto& [number, one] : changes_) {
-    if (!replaced(one, now) && std::ranges::find(values, one.value) == values.end()) values.push_back(one.value);
+  for (const One* one : not_replaced(now)) {
+    if (std::ranges::find(values, one->value) == values.end()) values.push_back(one->value);
   }
   return values;
 }
 
 void Register::seen(TimePoint begin, TimePoint end, uint64_t value) {
-  bool others = false;
   for (const auto& [number, one] : changes_) {
     // The caller may see its own change before others do.
     if (one.value == value && one.ended >= begin) return;
-    others = others || (one.value != value && one.ended < begin && !replaced(one, end));
   }
-  if (others) changes_[next_++] = {.value = value, .began = begin, .ended = end, .sure = true};
+  const auto is_excluded = [&](const One* one) { return one->value != value && one->ended < begin; };
+  if (std::ranges::any_of(not_replaced(end), is_excluded))
+    changes_[next_++] = {.value = value, .began = begin, .ended = end, .sure = true};
 }
 
-bool Register::replaced(const One& one, TimePoint before) const {
-  return std::ranges::any_of(changes_, [&](const auto& item) {
-    const One& other = item.second;
-    return other.sure && other.began > one.ended && other.ended <= before;
-  });
+// Changes that ended before the result were overwritten at `time`.
+TimePoint Register::overwritten_until(TimePoint time) const {
+  TimePoint until = kAlways;
+  for (const auto& [number, one] : changes_) {
+    if (one.sure && !one.grows && one.ended <= time && one.began > until) until = one.began;
+  }
+  return until;
+}
+
+// Whether a larger size was acknowledged by `time`, and no truncation can have come between that change and `one`.
+bool Register::outgrown(const One& one, TimePoint time) const {
+  for (const auto& [number, larger] : changes_) {
+    if (!(one.grows || larger.grows) || !larger.sure || larger.value <= one.value || larger.ended > time) continue;
+    const auto may_be_between = [&](const auto& item) {
+      const One& cut = item.second;
+      return !cut.grows && cut.value <= one.value && cut.ended >= larger.began && cut.began <= one.ended;
+    };
+    if (std::ranges::none_of(changes_, may_be_between)) return true;
+  }
+  return false;
+}
+
+std::vector<const Register::One*> Register::not_replaced(TimePoint time) const {
+  const TimePoint since = overwritten_until(time);
+  std::vector<const One*> left;
+  for (const auto& [number, one] : changes_) {
+    if (one.ended >= since && !(is_size_ && outgrown(one, time))) left.push_back(&one);
+  }
+  return left;
 }
 
 bool Register::may_be(TimePoint begin, TimePoint end, const std::function<bool(uint64_t)>& fits, bool fresh) {
-  return std::ranges::any_of(changes_, [&](const auto& item) {
-    const One& one = item.second;
-    if (one.began > end || replaced(one, begin)) return false;
-    bool value = one.value == kUnknown ? fresh : fits(one.value);
-    return value || (one.ended >= begin && std::ranges::any_of(one.on_the_way, fits));
+  return std::ranges::any_of(not_replaced(begin), [&](const One* one) {
+    if (one->began > end) return false;
+    const bool value = one->value == kUnknown ? fresh : fits(one->value);
+    return value || (one->ended >= begin && std::ranges::any_of(one->on_the_way, fits));
   });
 }
 
@@ -114,22 +143,19 @@ bool Register::may_be(TimePoint begin, TimePoint end, uint64_t value, bool fresh
 }
 
 std::optional<uint64_t> Register::certain() const {
-  std::optional<uint64_t> value;
-  for (const auto& [number, one] : changes_) {
-    if (replaced(one, kNever)) continue;
-    if (!one.sure || one.value == kUnknown || one.ended == kNever || value) return std::nullopt;
-    value = one.value;
-  }
-  return value;
+  const std::vector<const One*> left = not_replaced(kNever);
+  if (left.size() != 1 || !left[0]->sure || left[0]->value == kUnknown || left[0]->ended == kNever) return std::nullopt;
+  return left[0]->value;
 }
 
 void Register::forget_before(TimePoint horizon) {
-  std::vector<Change> gone;
-  for (const auto& [number, one] : changes_) {
-    if (replaced(one, horizon)) gone.push_back(number);
-  }
-  for (Change change : gone)
-    changes_.erase(change);
+  if (horizon <= std::exchange(horizon_, horizon)) return;
+  const TimePoint since = overwritten_until(horizon);
+  std::erase_if(changes_, [&](const auto& item) {
+    const One& one = item.second;
+    // A truncation that was outgrown may still explain another size.
+    return one.ended < since || (one.grows && one.ended < horizon && outgrown(one, horizon));
+  });
 }
 
 std::string Register::describe() const {

@@ -24,6 +24,9 @@ namespace cairn {
 
 inline constexpr uint64_t kCellBytes = 512;
 
+// Marks the number of an append, whose cells do not contain their position.
+inline constexpr uint64_t kAppended = 1'000'000;
+
 // The bytes that write number `write` stores in the cells from `offset` on. 0: zeros.
 std::string cells_of(uint64_t write, uint64_t offset, uint64_t bytes);
 // The number of the write that filled a cell; none if no write or several writes did.
@@ -38,6 +41,8 @@ class Register {
   using Change = uint64_t;
   // `on_the_way`: values that may be seen until the change is acknowledged.
   Change begin(uint64_t value, TimePoint now, std::vector<uint64_t> on_the_way = {});
+  // For a size: the value becomes at least `value`.
+  Change begin_growth(uint64_t value, TimePoint now, std::vector<uint64_t> on_the_way = {});
   void acknowledge(Change change, TimePoint now);
   void acknowledge(Change change, TimePoint now, uint64_t value);
   // The change has not taken effect, and will not.
@@ -68,36 +73,55 @@ class Register {
     TimePoint began{};
     TimePoint ended = kNever;  // acknowledged
     bool sure = false;         // otherwise it may never take effect
+    bool grows = false;
     std::vector<uint64_t> on_the_way;
   };
-  bool replaced(const One& one, TimePoint before) const;
+  TimePoint overwritten_until(TimePoint time) const;
+  bool outgrown(const One& one, TimePoint time) const;
+  std::vector<const One*> not_replaced(TimePoint time) const;
+  bool is_size_ = false;
+  TimePoint horizon_{};
   std::map<Change, One> changes_;
   Change next_ = 1;
 };
 
 // The history of one file.
 struct FileHistory {
-  explicit FileHistory(uint64_t inode_in) : inode(inode_in), size(0), mode(0644) {}
+  explicit FileHistory(uint64_t inode_in) : inode(inode_in), size(0), mode(0644), mtime(0) {}
   Register& cell(uint64_t index);
 
   uint64_t inode;
   Register size;
   Register mode;
+  Register mtime;  // the number of the call that has set it; 0: the time of a change
   std::map<uint64_t, Register> cells;
-  bool lost = false;  // data that was not durable may be lost: do not check bytes and size any more
-  // Number of calls that change bytes within the file, and whether one changes its size.
-  uint32_t writers = 0;
-  bool sizing = false;
-  enum class Way { kMapped, kPages, kDirect };  // kDirect: past the kernel's pages
-  struct Store {                                // a call that changes bytes, until it ends; if mapped, until a sync
+  bool lost = false;       // data that was not durable may be lost: do not check bytes and size any more
+  bool time_lost = false;  // a mount has lost its session: do not check the time any more
+  bool mode_changed = false;
+  // The numbers of pending calls.
+  uint32_t truncations = 0;
+  uint32_t copies = 0;     // from this file, which must not change meanwhile
+  TimePoint changed_at{};  // when a change of bytes last ended
+  // Appends that overlap write equal records, so their order does not matter.
+  struct Appends {
+    uint64_t write = 0;
+    uint64_t cells = 0;  // of each
+    uint64_t begin = 0;  // the cell after the file's end before them
+    uint64_t end = 0;
+    std::vector<uint64_t> calls;  // the pending ones, by their records' positions
+  };
+  Appends appends;
+  enum class Way { kMapped, kPages, kDirect, kNoBytes };  // kDirect: past the kernel's pages
+  struct Store {  // a call that changes bytes, until it ends; if mapped, until a sync
     Way way = Way::kMapped;
     size_t mount = 0;
     uint64_t first = 0;  // cell
     uint64_t count = 0;
-    // Values that another call may restore by writing back its pages.
-    std::vector<std::pair<Register*, Register::Change>> older;
+    // Values that a write-back of pages may restore. Shared by the calls that overlap.
+    std::vector<std::shared_ptr<std::pair<Register*, Register::Change>>> older;
   };
   std::map<uint64_t, Store> stores;     // by call number
+  std::map<size_t, TimePoint> stored;   // when the last store of each mount has ended
   std::map<size_t, TimePoint> written;  // the last write of each mount, until it is durable
 };
 

@@ -1,4 +1,4 @@
-// KernelRun: names that mounts change locally (--names). If a mount dies or its session ends, its last changes may be
+// KernelRun: names that mounts change locally, with journals. If a mount dies or its session ends, its last changes may be
 // undone.
 #include <algorithm>
 

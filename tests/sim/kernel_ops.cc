@@ -12,7 +12,6 @@ namespace cairn {
 namespace {
 using namespace std::chrono_literals;
 constexpr Duration kHappensWithin = 30s;  // a request without a reply
-constexpr size_t kOpenMax = 3;            // per worker
 constexpr Duration kGivesUp = 59s;        // slightly less than a request's timeout
 constexpr uint32_t kPermissions = 0777;
 }  // namespace
@@ -111,20 +110,32 @@ void KernelRun::seen_attributes(const CallPtr& call, const SimKernel::Stat& stat
   if (!file->mode.may_be(call->begin, now(), stat.mode & kPermissions))
     fail(fmt::format("call {} ({}) sees mode {:o} of inode {};{}", call->number, call->what, stat.mode & kPermissions,
                      stat.inode, file->mode.describe()));
-  if (!file->lost && !file->size.may_be(call->begin, now(), stat.size))
+  if (file->lost) return;
+  if (!file->size.may_be(call->begin, now(), stat.size))
     fail(fmt::format("call {} ({}) sees size {} of inode {};{}", call->number, call->what, stat.size, stat.inode,
                      file->size.describe()));
+  if (file->stores.empty() && file->changed_at < call->begin) file->size.seen(call->begin, now(), stat.size);
+  // The recovery after a dead writer or process may advance the time (docs/limits.md, "Known gaps").
+  const auto set_by = static_cast<uint64_t>(stat.mtime < 1s ? stat.mtime.count() : 0);
+  if (!file->time_lost && !options_.restarts && !file->mtime.may_be(call->begin, now(), set_by))
+    fail(fmt::format("call {} ({}) sees time {} of inode {};{}", call->number, call->what, set_by, stat.inode,
+                     file->mtime.describe()));
+}
+
+// During the call, its kernel may have used the size that the file had at this time, or a later one.
+TimePoint KernelRun::size_since(const Call& call) const {
+  TimePoint since = std::min(call.begin, call.restored_from);
+  for (const auto& [number, other] : calls_) {
+    if (other->restores_size && other->mount == call.mount) since = std::min(since, other->begin);
+  }
+  return since;
 }
 
 // A read returned data up to `end`; the file ended there (`ends`), or the read did.
 void KernelRun::seen_end(const CallPtr& call, FileHistory& file, uint64_t end, bool ends) {
   if (file.lost || call->may_be_old) return;
   auto fits = [&](uint64_t one) { return ends ? one == end : one >= end; };
-  TimePoint since = std::min(call->begin, call->restored_from);
-  for (const auto& [number, other] : calls_) {
-    if (other->restores_size && other->mount == call->mount) since = std::min(since, other->begin);
-  }
-  if (file.size.may_be(ends ? since : call->begin, now(), fits)) return;
+  if (file.size.may_be(ends ? size_since(*call) : call->begin, now(), fits)) return;
   // A concurrent truncation: the read found some pages from before it, then none. Local disks behave the same, because
   // read(2) does not guarantee a consistent result.
   auto longer = [&](uint64_t one) { return one >= end; };
@@ -154,23 +165,8 @@ void KernelRun::seen_bytes(const CallPtr& call, FileHistory& file, uint64_t offs
 
 // ---- applications
 
-KernelRun::Slot& KernelRun::any_slot() {
-  if (crowd_.at == Crowd::At::kFile) return slots_[crowd_.slot];
-  if (crowd_.at == Crowd::At::kNames) return slots_[crowd_.slot / 2 * 2 + random_->below(2)];
-  return slots_[random_->below(slots_.size())];
-}
-
 std::string KernelRun::path(const Slot& slot) const {
   return "/d" + std::to_string(slot.folder) + "/" + slot.name;
-}
-
-KernelRun::FilePtr KernelRun::any_open(Worker& worker) {
-  if (worker.open.empty()) return nullptr;
-  std::optional<uint64_t> wanted = slots_[crowd_.slot].value.certain();
-  for (const FilePtr& file : worker.open) {
-    if (crowd_.at == Crowd::At::kFile && SimKernel::inode_of(file) == wanted) return file;
-  }
-  return worker.open[random_->below(worker.open.size())];
 }
 
 Task<void> KernelRun::work(size_t number) {
@@ -181,9 +177,11 @@ Task<void> KernelRun::work(size_t number) {
     gather();
     Step step = next_step(worker);
     co_await (this->*step)(worker);
+    if (worker.open.size() > kOpenFilesMax + 1) co_await do_close(worker);
     if (!random_->chance(1, 3)) continue;
     Duration most = random_->chance(1, 10) ? Duration(2s) : Duration(5ms);
     if (crowd_.at != Crowd::At::kNothing) most = 200us;
+    if (crowd_.at == Crowd::At::kContent && random_->chance(1, 2)) most = 20ms;
     co_await sleep_on(node, some(most));
   }
   while (!worker.locked.empty() && !failed() && random_->chance(1, 2))
@@ -191,49 +189,6 @@ Task<void> KernelRun::work(size_t number) {
   while (!worker.open.empty() && !failed())
     co_await do_close(worker);
   worker.running = false;
-}
-
-// ---- choosing the next call
-
-// Sometimes all applications use one file, or two names in one directory, almost without pauses. This causes overlaps
-// with operations that take only a millisecond.
-void KernelRun::gather() {
-  if (now() < crowd_.until) return;
-  bool disperse = crowd_.at != Crowd::At::kNothing || random_->chance(1, 3);
-  Crowd::At at = random_->chance(3, 5) ? Crowd::At::kFile : Crowd::At::kNames;
-  crowd_.at = disperse ? Crowd::At::kNothing : at;
-  crowd_.until = now() + (disperse ? some(2s) : 20ms + some(300ms));
-  crowd_.slot = random_->below(slots_.size());
-}
-
-KernelRun::Step KernelRun::next_step(const Worker& worker) {
-  if (!worker.locked.empty() && random_->chance(1, 5)) return &KernelRun::do_unlock;
-  struct Share {
-    Step step;
-    std::array<uint32_t, 3> of;  // per cent: normally, in a crowd on a file, in a crowd on names
-  };
-  static constexpr std::array<Share, 15> kShares = {{{&KernelRun::do_create, {11, 2, 14}},
-                                                     {&KernelRun::do_open, {11, 7, 7}},
-                                                     {&KernelRun::do_close, {4, 2, 5}},
-                                                     {&KernelRun::do_stat, {13, 12, 22}},
-                                                     {&KernelRun::do_list, {4, 0, 12}},
-                                                     {&KernelRun::do_remove, {5, 0, 14}},
-                                                     {&KernelRun::do_rename, {4, 0, 8}},
-                                                     {&KernelRun::do_link, {2, 4, 8}},
-                                                     {&KernelRun::do_read, {15, 30, 2}},
-                                                     {&KernelRun::do_overwrite, {8, 16, 2}},
-                                                     {&KernelRun::do_store, {4, 8, 0}},
-                                                     {&KernelRun::do_resize, {6, 4, 2}},
-                                                     {&KernelRun::do_fsync, {2, 3, 0}},
-                                                     {&KernelRun::do_chmod, {2, 6, 4}},
-                                                     {&KernelRun::do_lock, {9, 6, 0}}}};
-  uint64_t drawn = random_->below(100);
-  for (const Share& share : kShares) {
-    uint64_t part = share.of.at(static_cast<size_t>(crowd_.at));
-    if (drawn < part) return share.step;
-    drawn -= part;
-  }
-  return &KernelRun::do_read;
 }
 
 Task<void> KernelRun::do_create(Worker& worker) {
@@ -261,13 +216,15 @@ Task<void> KernelRun::do_create(Worker& worker) {
 }
 
 Task<void> KernelRun::do_open(Worker& worker) {
-  if (worker.open.size() >= kOpenMax) {
+  if (worker.open.size() >= kOpenFilesMax) {
     co_await do_close(worker);
     co_return;
   }
   Slot& slot = any_slot();
-  constexpr std::array<int, 3> kHow = {O_RDONLY, O_RDWR, O_RDWR | O_CREAT};
+  constexpr std::array<int, 8> kHow = {O_RDWR | O_CREAT, O_RDWR | O_CREAT, O_RDWR,   O_RDWR,
+                                       O_RDONLY,         O_RDONLY,         O_WRONLY, O_RDWR | O_DIRECT};
   int flags = kHow[random_->below(kHow.size())];
+  if (crowd_.at == Crowd::At::kContent && random_->chance(1, 2)) flags = O_RDWR | O_CREAT;
   if ((flags & O_CREAT) != 0 && slot.stays()) flags = O_RDWR;
   CallPtr call = begin(worker.mount, fmt::format("open {} {:o}", path(slot), flags));
   if ((flags & O_CREAT) != 0) {
@@ -383,7 +340,7 @@ Task<void> KernelRun::do_remove(Worker& worker) {
 // No other call changes the two names in the meantime, so their new values are known.
 Task<void> KernelRun::do_move(Worker& worker, bool link) {
   Slot& from = any_slot();
-  Slot& to = crowd_.at == Crowd::At::kFile ? slots_[random_->below(slots_.size())] : any_slot();
+  Slot& to = crowd_.at == Crowd::At::kNames ? any_slot() : slots_[random_->below(slots_.size())];
   std::optional<uint64_t> inode = from.value.certain();
   if (&from == &to || from.exclusive || (!link && from.pinned > 0) || to.stays() || from.changing > 0 ||
       to.changing > 0 || !inode)
@@ -438,6 +395,7 @@ Task<void> KernelRun::do_chmod(Worker& worker) {
   call->restores_size = true;
   call->after.push_back([&slot] { --slot.pinned; });
   change(call, file->mode, mode);
+  file->mode_changed = true;
   int error = co_await kernel(worker.mount)->chmod(path(slot), mode);
   (void)end(call, error, {});
 }
@@ -445,12 +403,14 @@ Task<void> KernelRun::do_chmod(Worker& worker) {
 // ---- bytes
 
 Task<void> KernelRun::do_read(Worker& worker) {
-  FilePtr file = any_open(worker);
+  FilePtr file =
+      any_open(worker, [](const FilePtr& one) { return (SimKernel::flags_of(one) & O_ACCMODE) != O_WRONLY; });
   FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
   if (!history) co_return;
-  uint64_t offset = random_->below(kFileCells) * kCellBytes;
+  const uint64_t cells = random_->chance(1, 4) ? kFileCells : likely_cells(*history) + 1;
+  uint64_t offset = random_->below(cells) * kCellBytes;
   uint64_t size = (1 + random_->below(random_->chance(1, 4) ? kFileCells : kCellsAtOnce)) * kCellBytes;
-  bool mapped = random_->chance(1, 4);
+  bool mapped = random_->chance(1, 4) && can_map(file);
   CallPtr call = begin(worker.mount, fmt::format("{} inode {} {}+{}{}", mapped ? "load" : "read", history->inode,
                                                  offset, size, SimKernel::is_direct(file) ? " direct" : ""));
   SimKernel& vfs = *kernel(worker.mount);
@@ -473,70 +433,6 @@ Task<void> KernelRun::do_read(Worker& worker) {
   if (!mapped && !asked_in_vain && !zeros && !data.value.empty())
     seen_end(call, *history, offset + data.value.size(), ends);
   seen_bytes(call, *history, offset, data.value);
-}
-
-Task<void> KernelRun::do_overwrite(Worker& worker) {
-  FilePtr file = any_open(worker);
-  FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
-  std::optional<uint64_t> size = history ? history->size.certain() : std::nullopt;
-  if (!size || *size == 0 || history->sizing || history->lost || !SimKernel::writable(file)) co_return;
-  uint64_t cells = *size / kCellBytes;
-  uint64_t first = random_->below(cells);
-  uint64_t count = 1 + random_->below(std::min(cells - first, kCellsAtOnce));
-  uint64_t write = next_write_++;
-  CallPtr call = begin(worker.mount, fmt::format("write {} inode {} {}+{}{}", write, history->inode, first * kCellBytes,
-                                                 count * kCellBytes, SimKernel::is_direct(file) ? " direct" : ""));
-  begin_store(call, history,
-              {.way = SimKernel::is_direct(file) ? FileHistory::Way::kDirect : FileHistory::Way::kPages,
-               .mount = worker.mount,
-               .first = first,
-               .count = count});
-  through(call, file);
-  for (uint64_t cell = first; cell < first + count; ++cell)
-    change(call, history->cell(cell), write);
-  std::string data = cells_of(write, first * kCellBytes, count * kCellBytes);
-  history->written[worker.mount] = kNever;
-  Sys<uint64_t> done = co_await kernel(worker.mount)->write(file, first * kCellBytes, data);
-  int error = done.error == 0 && done.value != data.size() ? EIO : done.error;
-  history->written[worker.mount] = now();
-  if (!end(call, error, {}) || mounted_[worker.mount].ill) history->lost = true;
-}
-
-// An append or a truncation, without other writers in the meantime.
-Task<void> KernelRun::do_resize(Worker& worker) {
-  FilePtr file = any_open(worker);
-  FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
-  std::optional<uint64_t> size = history ? history->size.certain() : std::nullopt;
-  if (!size || history->sizing || history->writers > 0 || history->lost || !SimKernel::writable(file)) co_return;
-  uint64_t cells = *size / kCellBytes;
-  bool grows = cells < kFileCells && (cells == 0 || random_->chance(3, 4));
-  uint64_t more = 1 + random_->below(std::min(kFileCells - std::min(cells, kFileCells - 1), kCellsAtOnce));
-  uint64_t to = grows ? cells + more : random_->below(cells);
-  uint64_t write = next_write_++;
-  history->sizing = true;
-  CallPtr call = begin(worker.mount, fmt::format("{} {} inode {} {} to {}", grows ? "extend" : "cut", write,
-                                                 history->inode, *size, to * kCellBytes));
-  call->after.push_back([history] { history->sizing = false; });
-  std::vector<uint64_t> on_the_way;  // the kernel may split a write at each page
-  for (uint64_t page = *size / kSimPageBytes + 1; grows && page * kSimPageBytes < to * kCellBytes; ++page)
-    on_the_way.push_back(page * kSimPageBytes);
-  change(call, history->size, to * kCellBytes, std::move(on_the_way));
-  for (uint64_t cell = std::min(cells, to); cell < std::max(cells, to); ++cell)
-    change(call, history->cell(cell), grows ? write : 0);
-  SimKernel& vfs = *kernel(worker.mount);
-  history->written[worker.mount] = kNever;
-  int error = 0;
-  through(call, file);
-  if (grows) {
-    std::string data = cells_of(write, *size, (to - cells) * kCellBytes);
-    Sys<uint64_t> done = co_await vfs.write(file, *size, data);
-    error = done.error;
-    if (error == 0 && done.value != data.size()) error = EIO;
-  } else {
-    error = co_await vfs.ftruncate(file, to * kCellBytes);
-  }
-  history->written[worker.mount] = now();
-  if (!end(call, error, {}) || mounted_[worker.mount].ill) history->lost = true;
 }
 
 Task<void> KernelRun::do_fsync(Worker& worker) {

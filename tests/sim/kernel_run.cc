@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 constexpr size_t kWorkersPerKernel = 3;
 constexpr size_t kKernelFolders = 2;
 constexpr size_t kKernelNames = 4;
-constexpr uint64_t kDiesOneInMin = 50;  // of the points before and after messages
+constexpr uint64_t kDiesOneInMin = 50;      // of the points before and after messages
 constexpr Duration kBoundWithFaults = 75s;  // request_timeout, plus the possible cost of a stall
 constexpr Duration kBoundWithoutFaults = 15s;
 constexpr Duration kEnd = 600s;
@@ -42,6 +42,7 @@ SimClusterOptions kernel_cluster_options(uint64_t seed, const WorkloadOptions& o
   cluster.masters = options.masters != 0 ? options.masters : (random->chance(1, 2) ? 1 : 3);
   cluster.drift_ppm_max = kDriftPpmMax;
   cluster.client.names_local = options.names;
+  cluster.client.clone_min_bytes = 1;
   cluster.client.access_times = AccessTimeRule::kRelative;
   if (codes_chunks(seed)) code_quickly(cluster);
   return cluster;
@@ -59,6 +60,7 @@ SimKernelSettings kernel_settings(uint64_t seed) {
   settings.late_one_in = random->chance(1, 3) ? 2 + random->below(4) : 5 + random->below(100);
   settings.evicts_one_in = random->chance(1, 2) ? 0 : 20 + random->below(200);
   settings.expire_only = settings.recent || random->chance(1, 2);
+  settings.clears_tail = settings.recent && random->chance(1, 2);
   return settings;
 }
 }  // namespace
@@ -103,6 +105,7 @@ KernelRun::KernelRun(uint64_t seed, const WorkloadOptions& options)
   }
   if (codes_chunks(seed)) cold_.emplace(cluster_);
   if (options_.restarts) dies_one_in_ = kDiesOneInMin << random_->below(6);
+  draw_habits();
 }
 
 void KernelRun::fail(const std::string& reason) {
@@ -146,9 +149,20 @@ bool KernelRun::work_left() const {
   return std::ranges::any_of(workers_, [](const Worker& worker) { return worker.left > 0 || worker.running; });
 }
 
+// Only a mount that was silent for long may lose its session.
+void KernelRun::watch_session(size_t mount) {
+  Mounted& mounted = mounted_[mount];
+  const FileSystem* fs = cluster_.file_system(mount);
+  if (!mounted.process || !fs) return;
+  const SessionId before = std::exchange(mounted.session, fs->session());
+  if (before && before != mounted.session && !mounted.ill)
+    fail(fmt::format("mount{} has lost its session, although it was healthy", mount));
+}
+
 void KernelRun::watch() {
   for (size_t mount = 0; mount < mounted_.size(); ++mount) {
     const Mounted& mounted = mounted_[mount];
+    watch_session(mount);
     if (mounted.process && mounted.process->gave_up()) fail("a notification is stuck on mount" + std::to_string(mount));
     if (mounted.process && !mounted.process->failure().empty()) fail(mounted.process->failure());
     if (kernel(mount) && !kernel(mount)->hangs().empty()) fail(kernel(mount)->hangs());
@@ -201,6 +215,10 @@ bool KernelRun::run_for(Duration duration) {
 
 void KernelRun::start_mount(size_t mount) {
   SimKernelSettings settings = settings_;
+  settings.on_cleared_write = [this](uint64_t inode) {
+    ++result_.counts["writes cleared by the kernel"];
+    if (const FileHistoryPtr file = file_of(inode)) file->lost = true;
+  };
   if (options_.story) {
     settings.trace = [this, mount](const std::string& line) {
       options_.story(fmt::format("{:12.6f}     kernel{}: {}",
@@ -248,6 +266,8 @@ bool KernelRun::prepare() {
 RunResult KernelRun::run() {
   std::string failure = at_end();
   result_.failure = failure;
+  for (size_t mount = 0; mount < cluster_.mounts(); ++mount)
+    result_.counts["pages held back by a truncation"] += kernel(mount) ? kernel(mount)->held_back() : 0;
   result_.trace_hash = cluster_.simulator().trace_hash();
   result_.masters = cluster_.wanted_masters().size();
   result_.events = cluster_.simulator().events();
@@ -258,10 +278,11 @@ RunResult KernelRun::run() {
 std::string KernelRun::at_end() {
   if (!start()) return "the cluster did not start";
   tell(fmt::format(
-      "started with {} mounts, {} masters; recent={} expire={} parallel={} direct_mmap={} plus={} checks={} evicts={}",
+      "started with {} mounts, {} masters; recent={} expire={} parallel={} direct_mmap={} plus={} checks={} evicts={} "
+      "clears_tail={}",
       cluster_.mounts(), cluster_.wanted_masters().size(), settings_.recent, settings_.expire_only,
       settings_.parallel_dirops, settings_.direct_mmap, settings_.readdirplus, settings_.checks_setattr,
-      settings_.evicts_one_in));
+      settings_.evicts_one_in, settings_.clears_tail));
   if (!prepare()) return "the directories could not be prepared";
   TimePoint deadline = now() + kEnd;
   bool first = true;
@@ -322,9 +343,12 @@ bool KernelRun::may_fail(int error) {
 // Marks files whose latest writes by this mount may not be durable. They are after some time without faults.
 void KernelRun::data_may_be_lost(size_t mount, TimePoint calm_since) {
   for (auto& [inode, file] : files_) {
-    auto written = file->written.find(mount);
-    if (written == file->written.end()) continue;
-    if (written->second == kNever || std::max(written->second, calm_since) + kDurableWithin > now()) file->lost = true;
+    file->time_lost = true;
+    const auto is_here = [mount](const auto& store) { return store.second.mount == mount; };
+    const auto written = file->written.find(mount);
+    const bool is_recent =
+        written != file->written.end() && std::max(written->second, calm_since) + kDurableWithin > now();
+    if (is_recent || std::ranges::any_of(file->stores, is_here)) file->lost = true;
   }
 }
 

@@ -29,6 +29,7 @@ namespace cairn {
 
 inline constexpr uint64_t kFileCells = 64;  // 32 KiB: eight pages
 inline constexpr uint64_t kCellsAtOnce = 20;
+inline constexpr size_t kOpenFilesMax = 3;  // per worker
 
 class KernelRun {
  public:
@@ -58,7 +59,7 @@ class KernelRun {
     std::string what;
     TimePoint begin{};
     bool may_be_old = false;  // the process was stopped, so its kernel may have old pages
-    // After chmod and link, the kernel takes the size of the reply, however late that is (docs/limits.md).
+    // After chmod, utime and link, the kernel takes the size of the reply, however late that is (docs/limits.md).
     bool restores_size = false;
     TimePoint restored_from = kNever;  // the earliest begin of such a call that has ended during this one
     std::vector<Change> changes;
@@ -91,6 +92,7 @@ class KernelRun {
   bool work_left() const;
   bool run_for(Duration duration);
   void watch();
+  void watch_session(size_t mount);
   void abandon(size_t mount);
   void fail(const std::string& reason);
   void tell(const std::string& line);
@@ -110,11 +112,17 @@ class KernelRun {
   void later(Duration after, std::function<void()> what);
   bool may_fail(int error);
 
-  // kernel_ops.cc
-  Task<void> work(size_t worker);
+  // kernel_choices.cc
   using Step = Task<void> (KernelRun::*)(Worker&);
+  void draw_habits();
   void gather();
   Step next_step(const Worker& worker);
+  Slot& any_slot();
+  // `fits`: the open files to choose from.
+  FilePtr any_open(const Worker& worker, bool (*fits)(const FilePtr&) = nullptr);
+
+  // kernel_ops.cc
+  Task<void> work(size_t worker);
   CallPtr begin(size_t mount, std::string what);
   void change(const CallPtr& call, Register& target, uint64_t value, std::vector<uint64_t> on_the_way = {});
   // Records how the call has ended: its changes have taken effect (0), have not (an error in `refused`), or may have.
@@ -124,12 +132,11 @@ class KernelRun {
   void seen_name(const CallPtr& call, Slot& slot, int error, uint64_t inode);
   void seen_attributes(const CallPtr& call, const SimKernel::Stat& stat);
   void seen_bytes(const CallPtr& call, FileHistory& file, uint64_t offset, const std::string& data);
+  TimePoint size_since(const Call& call) const;
   void seen_end(const CallPtr& call, FileHistory& file, uint64_t end, bool ends);
   FileHistoryPtr file_of(uint64_t inode);
   std::set<uint64_t> inodes_in(size_t folder) const;
-  Slot& any_slot();
   std::string path(const Slot& slot) const;
-  FilePtr any_open(Worker& worker);
   Task<void> do_create(Worker& worker);
   Task<void> do_open(Worker& worker);
   Task<void> do_close(Worker& worker);
@@ -140,10 +147,33 @@ class KernelRun {
   Task<void> do_rename(Worker& worker) { return do_move(worker, false); }
   Task<void> do_link(Worker& worker) { return do_move(worker, true); }
   Task<void> do_read(Worker& worker);
-  Task<void> do_overwrite(Worker& worker);
-  Task<void> do_resize(Worker& worker);
   Task<void> do_fsync(Worker& worker);
   Task<void> do_chmod(Worker& worker);
+
+  // kernel_content.cc
+  struct Cells {
+    uint64_t first = 0;
+    uint64_t count = 0;
+    uint64_t end() const { return first + count; }
+    uint64_t offset() const { return first * kCellBytes; }
+    uint64_t bytes() const { return count * kCellBytes; }
+  };
+  // Null if the file's content must not change now.
+  FileHistoryPtr changeable(const FilePtr& file);
+  uint64_t likely_cells(FileHistory& file);
+  Cells any_cells(FileHistory& file, bool may_grow);
+  CallPtr begin_content(const Worker& worker, const FilePtr& file, const std::string& what, Cells cells,
+                        FileHistory::Way way);
+  void grow(const CallPtr& call, FileHistory& file, Cells cells);
+  void may_touch(const CallPtr& call, FileHistory& file);
+  void end_content(const CallPtr& call, FileHistory& file, int error, std::initializer_list<int> refused = {});
+  bool may_refuse_truncation(const Call& call, const FileHistory& file) const;
+  Task<void> do_write(Worker& worker);
+  Task<void> do_append(Worker& worker);
+  Task<void> do_truncate(Worker& worker);
+  Task<void> do_allocate(Worker& worker);
+  Task<void> do_copy(Worker& worker);
+  Task<void> do_set_time(Worker& worker);
 
   // kernel_names.cc
   void names_changed(const CallPtr& call);
@@ -155,9 +185,10 @@ class KernelRun {
   void check_last_events();
 
   // kernel_stores.cc
+  bool can_map(const FilePtr& file) const;
   Task<void> do_store(Worker& worker);
-  void begin_store(const CallPtr& call, const FileHistoryPtr& file, FileHistory::Store store);
-  void may_go_back(const CallPtr& call, FileHistory& file, const FileHistory::Store& store);
+  void begin_store(const CallPtr& call, const FileHistoryPtr& file, const FileHistory::Store& store);
+  void may_go_back(FileHistory& file, FileHistory::Store& store);
 
   // kernel_locks.cc
   uint64_t process_of(const Worker& worker) const;
@@ -188,23 +219,26 @@ class KernelRun {
   std::map<uint64_t, TimePoint> moved_;  // when an inode last lost its place in listings
   std::vector<Worker> workers_;
   struct Crowd {
-    enum class At { kNothing, kFile, kNames };
+    enum class At { kNothing, kFile, kNames, kContent };
     At at = At::kNothing;
     TimePoint until{};
     size_t slot = 0;
   };
   Crowd crowd_;
+  bool prefers_content_ = false;   // most crowds change the content of a file
+  std::vector<uint32_t> factors_;  // of the steps' shares
   std::map<uint64_t, CallPtr> calls_;
   uint64_t next_call_ = 1;
   struct Mounted {
     bool uses_submount = false;
     bool watches = false;
     KernelMount* process = nullptr;
-    uint64_t life = 0;     // counted over all kernels of all mounts
-    bool stopped = false;  // for long, and has not replied since: its kernel may have old pages
-    uint64_t answers = 0;  // before it continued
+    uint64_t life = 0;      // counted over all kernels of all mounts
+    bool stopped = false;   // for long, and has not replied since: its kernel may have old pages
+    uint64_t answers = 0;   // before it continued
     TimePoint served_at{};  // when a process last had a valid session
-    bool ill = false;      // its session may end, and lose data that is not durable
+    SessionId session;
+    bool ill = false;                          // its session may end, and lose data that is not durable
     TimePoint silent_since{}, silent_until{};  // when it last could not reach the masters
   };
   std::vector<Mounted> mounted_;
@@ -212,7 +246,7 @@ class KernelRun {
     Change change;
     TimePoint at{};
   };
-  std::vector<std::deque<Told>> untold_;  // by mount, with --names: changes that may not have reached the masters yet
+  std::vector<std::deque<Told>> untold_;  // by mount, with journals: changes that may not have reached the masters yet
   TimePoint told_until_{};                // earlier changes are on the masters' disks
   uint64_t lives_ = 0;
   LockHistory locks_;

@@ -3,7 +3,9 @@
 // "mmap"). One mount's data may therefore be replaced by the other's page until one of them has synced. After that, all
 // such pages are written back, and all mounts see the same data.
 #include <algorithm>
+#include <array>
 #include <cerrno>
+#include <fcntl.h>
 #include <fmt/format.h>
 
 #include "tests/sim/kernel_run.h"
@@ -14,81 +16,101 @@ namespace cairn {
 namespace {
 using namespace std::chrono_literals;
 constexpr uint64_t kCellsOfPage = kSimPageBytes / kCellBytes;
+constexpr int kDrawsAfterStore = 6;
+
+bool shares_page(const FileHistory::Store& store, uint64_t cell) {
+  const uint64_t page = cell / kCellsOfPage;
+  return store.first / kCellsOfPage <= page && page <= (store.first + store.count - 1) / kCellsOfPage;
+}
+
+// Whether a cell may get its previous value again. Both calls must change its page, and at least one through a mapping.
+// The other one may be a write by another mount or past the kernel's pages, because the page may have been read before
+// that write (docs/limits.md, "Known gaps").
+bool may_undo(const FileHistory::Store& one, const FileHistory::Store& other, uint64_t cell) {
+  using enum FileHistory::Way;
+  if ((one.way != kMapped && other.way != kMapped) || one.way == kNoBytes || other.way == kNoBytes) return false;
+  const bool here = cell >= one.first && cell < one.first + one.count;
+  const bool there = cell >= other.first && cell < other.first + other.count;
+  // Within a page of one kernel, the mount does not send stored data with a WRITE of other data: other mounts may
+  // briefly see neither.
+  const bool one_page = other.mount == one.mount && other.way != kDirect && one.way != kDirect;
+  return shares_page(other, cell) && (one_page ? here && there : here || there);
+}
 }  // namespace
 
-// Records that a value may come back when two calls change the same page, and at least one of them stores into a
-// mapping. This includes concurrent writes by another mount or past the kernel's pages, because the page may have been
-// read before them (docs/limits.md, "Known gaps").
-void KernelRun::may_go_back(const CallPtr& call, FileHistory& file, const FileHistory::Store& store) {
-  for (auto& [number, other] : file.stores) {
-    using Way = FileHistory::Way;
-    bool mapped = other.way == Way::kMapped || store.way == Way::kMapped;
-    bool one_page = other.mount == store.mount && other.way != Way::kDirect && store.way != Way::kDirect;
-    if (number == call->number || !mapped) continue;
-    uint64_t first = std::max(store.first / kCellsOfPage, other.first / kCellsOfPage) * kCellsOfPage;
-    uint64_t last =
-        std::min((store.first + store.count - 1) / kCellsOfPage, (other.first + other.count - 1) / kCellsOfPage);
-    for (uint64_t index = first; index < (last + 1) * kCellsOfPage; ++index) {
-      bool here = index >= store.first && index < store.first + store.count;
-      bool there = index >= other.first && index < other.first + other.count;
-      // Within a page of one kernel, the mount does not send stored data with a WRITE of other data: other mounts may
-      // briefly see neither.
-      if (one_page ? !here || !there : !here && !there) continue;
-      Register& cell = file.cell(index);
-      for (uint64_t value : cell.possible(now())) {
-        std::pair<Register*, Register::Change> older{&cell, cell.begin(value, now())};
-        other.older.push_back(older);
-        file.stores[call->number].older.push_back(older);
-      }
+// Records the values that may come back because of other calls, until all these calls have ended.
+void KernelRun::may_go_back(FileHistory& file, FileHistory::Store& store) {
+  const uint64_t first = store.first / kCellsOfPage * kCellsOfPage;
+  for (uint64_t index = first; shares_page(store, index); ++index) {
+    std::vector<FileHistory::Store*> others;
+    for (auto& [number, other] : file.stores) {
+      if (&other != &store && may_undo(store, other, index)) others.push_back(&other);
+    }
+    if (others.empty()) continue;
+    Register& cell = file.cell(index);
+    for (const uint64_t value : cell.possible(now())) {
+      store.older.push_back(std::make_shared<std::pair<Register*, Register::Change>>(&cell, cell.begin(value, now())));
+      for (FileHistory::Store* other : others)
+        other->older.push_back(store.older.back());
     }
   }
 }
 
-void KernelRun::begin_store(const CallPtr& call, const FileHistoryPtr& file, FileHistory::Store store) {
-  ++file->writers;
-  file->stores[call->number] = store;
-  may_go_back(call, *file, store);
+void KernelRun::begin_store(const CallPtr& call, const FileHistoryPtr& file, const FileHistory::Store& store) {
+  may_go_back(*file, file->stores[call->number] = store);
   call->after.push_back([this, file, number = call->number] {
-    --file->writers;
-    // The old value may come back until both calls have ended.
-    FileHistory::Store over = file->stores.extract(number).mapped();
+    file->changed_at = now();
+    const FileHistory::Store over = std::move(file->stores.extract(number).mapped());
+    if (over.way == FileHistory::Way::kMapped) file->stored[over.mount] = now();
     for (const auto& older : over.older) {
-      bool other_goes_on = std::ranges::any_of(file->stores, [&older](const auto& store) {
-        return std::ranges::find(store.second.older, older) != store.second.older.end();
-      });
-      if (!other_goes_on) older.first->unsure(older.second, now());
+      if (older.use_count() == 1) older->first->unsure(older->second, now());
     }
   });
 }
 
+bool KernelRun::can_map(const FilePtr& file) const {
+  return (SimKernel::flags_of(file) & O_APPEND) == 0 || settings_.direct_mmap;
+}
+
 Task<void> KernelRun::do_store(Worker& worker) {
-  FilePtr file = any_open(worker);
-  // Prefer files with other stores.
-  for (const FilePtr& one : worker.open) {
-    FileHistoryPtr known = file_of(SimKernel::inode_of(one));
-    if (known && !known->stores.empty() && random_->chance(3, 4)) file = one;
-  }
-  FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
-  std::optional<uint64_t> size = history ? history->size.certain() : std::nullopt;
-  if (!size || *size == 0 || history->sizing || history->lost || !SimKernel::writable(file)) co_return;
-  uint64_t cells = *size / kCellBytes;
-  uint64_t first = random_->below(cells);
-  uint64_t count = 1 + random_->below(std::min(cells - first, random_->chance(1, 2) ? 2 : kCellsAtOnce));
-  uint64_t write = next_write_++;
-  CallPtr call = begin(worker.mount, fmt::format("store {} inode {} {}+{}", write, history->inode, first * kCellBytes,
-                                                 count * kCellBytes));
-  through(call, file);
-  begin_store(call, history, {.way = FileHistory::Way::kMapped, .mount = worker.mount, .first = first, .count = count});
-  for (uint64_t cell = first; cell < first + count; ++cell)
+  const FilePtr file =
+      any_open(worker, [](const FilePtr& one) { return (SimKernel::flags_of(one) & O_ACCMODE) == O_RDWR; });
+  const FileHistoryPtr history = changeable(file);
+  const Cells cells = history && can_map(file) ? any_cells(*history, false) : Cells();
+  if (cells.count == 0) co_return;
+  const uint64_t write = next_write_++;
+  const bool asks_size = random_->chance(2, 3);
+  const CallPtr call = begin_content(worker, file, fmt::format("store {}{}", write, asks_size ? " after fstat" : ""),
+                                     cells, FileHistory::Way::kMapped);
+  for (uint64_t cell = cells.first; cell < cells.end(); ++cell)
     change(call, history->cell(cell), write);
+  may_touch(call, *history);
   SimKernel& vfs = *kernel(worker.mount);
-  history->written[worker.mount] = kNever;
-  int error = co_await vfs.store(file, first * kCellBytes, cells_of(write, first * kCellBytes, count * kCellBytes));
+  const int stored =
+      co_await vfs.store(file, cells.offset(), cells_of(write, cells.offset(), cells.bytes()), asks_size);
+  int error = stored == EFAULT ? 0 : stored;
+  const auto is_shorter = [&](uint64_t size) { return size < cells.end() * kCellBytes; };
+  // If the kernel may have an old mode, fstat may not update the size (docs/limits.md, "Known gaps").
+  if (stored == EFAULT && asks_size && !history->mode_changed && !history->lost && !call->may_be_old &&
+      !history->size.may_be(size_since(*call), now(), is_shorter))
+    fail(fmt::format("call {} ({}) gets SIGBUS;{}", call->number, call->what, history->size.describe()));
+  // Without fstat, the kernel may still have the size from before a truncation.
+  const bool may_miss = stored == EFAULT || (!asks_size && history->size.may_be(call->begin, now(), is_shorter));
   if (error == 0 && random_->chance(1, 2)) co_await sleep_on(cluster_.kernel_node(worker.mount), some(50ms));
+  // Often another call meets the dirty pages.
+  for (int draws = 0; draws < kDrawsAfterStore && stored == 0; ++draws) {
+    constexpr std::array kMeeting = {&KernelRun::do_truncate, &KernelRun::do_allocate, &KernelRun::do_copy,
+                                     &KernelRun::do_set_time};
+    const Step step = next_step(worker);
+    if (std::ranges::find(kMeeting, step) != kMeeting.end()) co_await (this->*step)(worker);
+  }
   if (error == 0) error = co_await vfs.fsync(file);
-  history->written[worker.mount] = now();
-  // EFAULT: past the end of the file that the kernel knows.
-  if (!end(call, error, {EFAULT}) || mounted_[worker.mount].ill) history->lost = true;
+  if (may_miss) {
+    for (const Change& one : std::exchange(call->changes, {}))
+      one.target->unsure(one.change, error == 0 ? now() : kNever);
+  }
+  ++result_.counts[stored == EFAULT ? "stores past the kernel's size" : "stores"];
+  end_content(call, *history, error);
 }
 
 }  // namespace cairn

@@ -33,6 +33,7 @@ struct Arguments {
   bool changes = false;
   bool inotify = false;
   bool names = false;
+  bool sync_names = false;
   bool trees = false;
   bool rules = false;
   bool mirror = false;
@@ -93,7 +94,10 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
                : arguments.trees  ? "--trees "
                : arguments.copies ? "--copies "
                                   : "",
-               arguments.names ? "--names " : "", arguments.restarts ? "--restarts " : "",
+               arguments.names        ? "--names "
+               : arguments.sync_names ? "--sync-names "
+                                      : "",
+               arguments.restarts ? "--restarts " : "",
                arguments.inotify   ? "--inotify "
                : arguments.changes ? "--changes "
                                    : "",
@@ -133,6 +137,7 @@ int run(int argc, char** argv) {
   app.add_option("--bound", arguments.bound,
                  "With --kernel: seconds that a call may take (default: what the worst faults may cost)");
   app.add_flag("--names", arguments.names, "Mounts change names locally, and report to the masters afterwards");
+  app.add_flag("--sync-names", arguments.sync_names, "With --kernel, which implies --names: turn that off");
   app.add_flag("--restarts", arguments.restarts, "With --kernel: replace the mounts' processes at random messages");
   app.add_flag("--changes", arguments.changes, "Keep a list of changes, and compare it with the tree");
   app.add_flag("--inotify", arguments.inotify, "With --kernel: like --changes, and mounts replay them as events");
@@ -155,7 +160,7 @@ int run(int argc, char** argv) {
   options.copies = arguments.copies;
   options.changes = arguments.changes || arguments.inotify;
   options.inotify = arguments.inotify;
-  options.names = arguments.names;
+  options.names = arguments.names || (arguments.kernel && !arguments.sync_names);
   options.restarts = arguments.restarts;
   options.bound = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(arguments.bound));
   if (arguments.story || arguments.events) {

@@ -1,0 +1,273 @@
+// KernelRun: the calls that change a file's bytes, size or time. They may all overlap, with two exceptions that keep
+// their results known: only appends change the size during an append, and the source of a copy does not change.
+#include <algorithm>
+#include <cerrno>
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <ranges>
+
+#include "tests/sim/kernel_run.h"
+
+namespace cairn {
+
+namespace {
+using namespace std::chrono_literals;
+using Way = FileHistory::Way;
+constexpr Duration kRefusedAfter = 2s;  // the least time after which a truncation may fail
+
+bool writes_in_place(const SimKernel::FilePtr& file) {
+  return SimKernel::writable(file) && (SimKernel::flags_of(file) & O_APPEND) == 0;
+}
+
+Way way_of(const SimKernel::FilePtr& file) {
+  return SimKernel::is_direct(file) ? Way::kDirect : Way::kPages;
+}
+
+int error_of(const Sys<uint64_t>& written, uint64_t bytes) {
+  return written && written.value != bytes ? EIO : written.error;
+}
+}  // namespace
+
+KernelRun::FileHistoryPtr KernelRun::changeable(const FilePtr& file) {
+  const FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
+  return history && !history->lost && history->copies == 0 ? history : nullptr;
+}
+
+// One of the sizes that the file may have.
+uint64_t KernelRun::likely_cells(FileHistory& file) {
+  const std::vector<uint64_t> sizes = file.size.possible(now());
+  return sizes[random_->below(sizes.size())] / kCellBytes;
+}
+
+// Prefers the end of the file. May be empty.
+KernelRun::Cells KernelRun::any_cells(FileHistory& file, bool may_grow) {
+  const uint64_t size = file.appends.calls.empty() || !may_grow ? likely_cells(file) : file.appends.begin;
+  const uint64_t most = random_->chance(2, 3) ? 3 : kCellsAtOnce;
+  uint64_t first = size + (random_->chance(1, 3) ? random_->below(10) : 0);
+  uint64_t limit = kFileCells;
+  if (!may_grow || !file.appends.calls.empty() || first >= limit || (size > 0 && random_->chance(1, 2))) {
+    if (size == 0) return {};
+    limit = size;
+    first = size - 1 - random_->below(random_->chance(1, 2) ? size : std::min<uint64_t>(size, 6));
+  }
+  return {.first = first, .count = 1 + random_->below(std::min(limit - first, most))};
+}
+
+KernelRun::CallPtr KernelRun::begin_content(const Worker& worker, const FilePtr& file, const std::string& what,
+                                            Cells cells, Way way) {
+  const FileHistoryPtr history = file_of(SimKernel::inode_of(file));
+  const CallPtr call = begin(worker.mount, fmt::format("{} inode {} {}+{}{}", what, history->inode, cells.offset(),
+                                                       cells.bytes(), SimKernel::is_direct(file) ? " direct" : ""));
+  through(call, file);
+  begin_store(call, history, {.way = way, .mount = worker.mount, .first = cells.first, .count = cells.count});
+  return call;
+}
+
+// The call makes the file reach at least to the end of `cells`. The kernel may split a write at each page.
+void KernelRun::grow(const CallPtr& call, FileHistory& file, Cells cells) {
+  const uint64_t end = cells.end() * kCellBytes;
+  std::vector<uint64_t> on_the_way;
+  for (uint64_t page = cells.offset() / kSimPageBytes + 1; page * kSimPageBytes < end; ++page)
+    on_the_way.push_back(page * kSimPageBytes);
+  call->changes.push_back({&file.size, file.size.begin_growth(end, now(), std::move(on_the_way))});
+}
+
+// The call may change the file's time, or not.
+void KernelRun::may_touch(const CallPtr& call, FileHistory& file) {
+  call->after.push_back([this, &file, change = file.mtime.begin(0, now())] { file.mtime.unsure(change, now()); });
+}
+
+void KernelRun::end_content(const CallPtr& call, FileHistory& file, int error, std::initializer_list<int> refused) {
+  file.written[call->mount] = now();
+  if (!end(call, error, refused) || mounted_[call->mount].ill) file.lost = true;
+}
+
+Task<void> KernelRun::do_write(Worker& worker) {
+  const FilePtr file = any_open(worker, writes_in_place);
+  const FileHistoryPtr history = changeable(file);
+  const Cells cells = history ? any_cells(*history, true) : Cells();
+  if (cells.count == 0) co_return;
+  const uint64_t write = next_write_++;
+  const CallPtr call = begin_content(worker, file, fmt::format("write {}", write), cells, way_of(file));
+  for (uint64_t cell = cells.first; cell < cells.end(); ++cell)
+    change(call, history->cell(cell), write);
+  grow(call, *history, cells);
+  change(call, history->mtime, 0);
+  ++result_.counts[SimKernel::is_direct(file) ? "direct writes" : "writes through pages"];
+  const Sys<uint64_t> done =
+      co_await kernel(worker.mount)->write(file, cells.offset(), cells_of(write, cells.offset(), cells.bytes()));
+  end_content(call, *history, error_of(done, cells.bytes()));
+}
+
+Task<void> KernelRun::do_append(Worker& worker) {
+  FilePtr file = any_open(worker);
+  if (!file) co_return;
+  const auto appends_there = [&](const FilePtr& one) {
+    return (SimKernel::flags_of(one) & O_APPEND) != 0 && SimKernel::inode_of(one) == SimKernel::inode_of(file);
+  };
+  if (const auto found = std::ranges::find_if(worker.open, appends_there); found != worker.open.end()) {
+    file = *found;
+  } else {
+    const CallPtr call = begin(worker.mount, fmt::format("open inode {} to append", SimKernel::inode_of(file)));
+    const int flags = O_APPEND | (random_->chance(1, 2) ? O_RDWR : O_WRONLY) | (random_->chance(1, 8) ? O_SYNC : 0);
+    const Sys<FilePtr> opened = co_await kernel(worker.mount)->open_held(SimKernel::held(file), flags);
+    if (!end(call, opened.error, {}) || !opened) co_return;
+    worker.open.push_back(file = opened.value);
+  }
+  const FileHistoryPtr history = changeable(file);
+  if (!history) co_return;
+  FileHistory::Appends& appends = history->appends;
+  if (appends.calls.empty()) {
+    const std::vector<uint64_t> sizes = history->size.possible(now());
+    if (sizes.size() > 1 || history->truncations > 0) co_return;
+    const uint64_t end = sizes.front() / kCellBytes;
+    appends = {.write = kAppended + next_write_++, .cells = 1 + random_->below(3), .begin = end, .end = end};
+  }
+  const Cells cells{.first = appends.end, .count = appends.cells};
+  if (cells.end() > kFileCells) co_return;
+  appends.end = cells.end();
+  const CallPtr call = begin_content(worker, file, fmt::format("append {}", appends.write), cells, Way::kDirect);
+  for (uint64_t cell = cells.first; cell < cells.end(); ++cell)
+    change(call, history->cell(cell), appends.write);
+  grow(call, *history, cells);
+  may_touch(call, *history);
+  ++result_.counts[appends.calls.empty() ? "appends" : "appends during another one"];
+  appends.calls.push_back(call->number);
+  call->after.push_back([history, number = call->number] { std::erase(history->appends.calls, number); });
+  const Sys<uint64_t> done = co_await kernel(worker.mount)->write(file, 0, cells_of(appends.write, 0, cells.bytes()));
+  // Each append that ends acknowledges the first record that is still pending.
+  const std::vector<uint64_t> earlier(appends.calls.begin(), std::ranges::find(appends.calls, call->number));
+  for (const uint64_t number : std::views::reverse(earlier)) {
+    std::swap(call->changes, calls_.at(number)->changes);
+    std::swap(history->stores.at(call->number), history->stores.at(number));
+  }
+  end_content(call, *history, error_of(done, cells.bytes()));
+}
+
+// Whether the truncating mount had unwritten stores, and another mount had some too, or may not have answered
+// (docs/limits.md, "Mappings").
+bool KernelRun::may_refuse_truncation(const Call& call, const FileHistory& file) const {
+  std::set<size_t> storing;
+  for (const auto& [number, store] : file.stores) {
+    if (store.way == Way::kMapped) storing.insert(store.mount);
+  }
+  for (const auto& [mount, until] : file.stored) {
+    if (until >= call.begin) storing.insert(mount);
+  }
+  return storing.contains(call.mount) && (storing.size() > 1 || call.begin < calm_at_ + kWellAfter);
+}
+
+// By ftruncate(2), truncate(2) or O_TRUNC. It may also extend the file.
+Task<void> KernelRun::do_truncate(Worker& worker) {
+  const FilePtr file = any_open(worker, SimKernel::writable);
+  const FileHistoryPtr history = changeable(file);
+  if (!history || !history->appends.calls.empty()) co_return;
+  const bool opens = random_->chance(1, 6), by_handle = !opens && random_->chance(3, 4);
+  const uint64_t size = likely_cells(*history);
+  const uint64_t to =
+      random_->chance(1, 4) ? random_->below(size + 1) : std::max<uint64_t>(size, 5) - 5 + random_->below(9);
+  const uint64_t first = opens ? 0 : std::min(to, kFileCells - 1);
+  const Cells cells{.first = first, .count = kFileCells - first};
+  const std::string what = opens ? "open with O_TRUNC" : by_handle ? "ftruncate" : "truncate";
+  ++result_.counts[history->stores.empty() ? "truncations" : "truncations during other changes"];
+  const CallPtr call = begin_content(worker, file, what, cells, Way::kDirect);
+  if (!by_handle) call->file = 0;
+  ++history->truncations;
+  call->after.push_back([history] { --history->truncations; });
+  change(call, history->size, cells.offset());
+  for (uint64_t cell = cells.first; cell < cells.end(); ++cell)
+    change(call, history->cell(cell), 0);
+  if (opens || by_handle) change(call, history->mtime, 0);
+  may_touch(call, *history);
+  SimKernel& vfs = *kernel(worker.mount);
+  Sys<FilePtr> done;
+  if (opens) {
+    done = co_await vfs.open_held(SimKernel::held(file), O_RDWR | O_TRUNC);
+  } else if (by_handle) {
+    done.error = co_await vfs.ftruncate(file, cells.offset());
+  } else {
+    done.error = co_await vfs.truncate_held(SimKernel::held(file), cells.offset());
+  }
+  const bool may_refuse = now() >= call->begin + kRefusedAfter && may_refuse_truncation(*call, *history);
+  if (done.error == EBUSY) ++result_.counts["truncations refused with EBUSY"];
+  end_content(call, *history, done.error, {may_refuse ? EBUSY : 0});
+  if (done.value) worker.open.push_back(done.value);
+}
+
+Task<void> KernelRun::do_allocate(Worker& worker) {
+  const FilePtr file = any_open(worker, SimKernel::writable);
+  const FileHistoryPtr history = changeable(file);
+  Cells cells = history ? any_cells(*history, true) : Cells();
+  if (cells.count == 0) co_return;
+  constexpr std::array<int, 6> kModes = {0,
+                                         0,
+                                         FALLOC_FL_KEEP_SIZE,
+                                         FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                                         FALLOC_FL_ZERO_RANGE,
+                                         FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE};
+  const int mode = kModes[random_->below(kModes.size())];
+  const bool zeroes = (mode & ~FALLOC_FL_KEEP_SIZE) != 0;
+  if (!zeroes && random_->chance(1, 2)) cells = {.first = 0, .count = cells.end()};
+  // Reserving changes no byte, so it cannot undo a store.
+  const CallPtr call =
+      begin_content(worker, file, fmt::format("fallocate {:#x}", mode), cells, zeroes ? Way::kDirect : Way::kNoBytes);
+  call->file = 0;  // it leaves the report of a loss to other calls
+  for (uint64_t cell = cells.first; zeroes && cell < cells.end(); ++cell)
+    change(call, history->cell(cell), 0);
+  if ((mode & FALLOC_FL_KEEP_SIZE) == 0) grow(call, *history, {.first = cells.end()});
+  may_touch(call, *history);
+  ++result_.counts[zeroes ? "ranges zeroed" : "ranges reserved"];
+  const int error = co_await kernel(worker.mount)->allocate(file, cells.offset(), cells.bytes(), mode);
+  end_content(call, *history, error);
+}
+
+// Like cp(1). The mount shares the data of a whole file, unless the target is longer.
+Task<void> KernelRun::do_copy(Worker& worker) {
+  const FilePtr to = any_open(worker, writes_in_place);
+  if (!to) co_return;
+  FilePtr from;
+  for (const FilePtr& one : worker.open) {
+    const bool reads = (SimKernel::flags_of(one) & O_ACCMODE) != O_WRONLY;
+    if (reads && SimKernel::inode_of(one) != SimKernel::inode_of(to)) from = one;
+  }
+  const FileHistoryPtr source = from ? file_of(SimKernel::inode_of(from)) : nullptr;
+  const FileHistoryPtr target = changeable(to);
+  if (!source || source->lost || source->truncations > 0 || !target || !target->appends.calls.empty()) co_return;
+  const std::vector<uint64_t> sizes = source->size.possible(now());
+  if (sizes.size() > 1 || sizes.front() == 0) co_return;
+  const uint64_t first = random_->chance(1, 4) ? random_->below(sizes.front() / kCellBytes) : 0;
+  const Cells cells{.first = first, .count = sizes.front() / kCellBytes - first};
+  const CallPtr call = begin_content(worker, to, fmt::format("copy of {} to", source->inode), cells, Way::kDirect);
+  call->file = 0;  // it leaves the report of a loss to other calls
+  ++source->copies;
+  call->after.push_back([source] { --source->copies; });
+  for (uint64_t cell = cells.first; cell < cells.end(); ++cell) {
+    for (const uint64_t value : source->cell(cell).possible(now()))
+      change(call, target->cell(cell), value);
+  }
+  grow(call, *target, cells);
+  change(call, target->mtime, 0);
+  SimKernel& vfs = *kernel(worker.mount);
+  const Sys<SimKernel::Stat> known = co_await vfs.fstat(from);
+  Sys<SimKernel::Copied> done{.error = known.error};
+  if (known) done = co_await vfs.copy(from, to, cells.offset(), cells.bytes());
+  const bool is_short = done && done.value.bytes != cells.bytes();
+  ++result_.counts[is_short ? "short copies" : done.value.by_mount ? "clones" : "copies by the kernel"];
+  if (is_short || source->lost || call->may_be_old || mounted_[worker.mount].stopped) target->lost = true;
+  end_content(call, *target, done.error);
+}
+
+Task<void> KernelRun::do_set_time(Worker& worker) {
+  const FilePtr file = any_open(worker);
+  const FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
+  if (!history) co_return;
+  const uint64_t number = next_write_++;
+  const CallPtr call = begin(worker.mount, fmt::format("utime {} inode {}", number, history->inode));
+  call->restores_size = true;
+  change(call, history->mtime, number);
+  ++result_.counts["times set"];
+  const int error = co_await kernel(worker.mount)->set_mtime(file, Duration(number));
+  (void)end(call, error, {});
+}
+
+}  // namespace cairn
