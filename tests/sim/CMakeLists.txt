@@ -193,6 +193,8 @@ cairn_seeds_test(sim_recovery_seeds PROGRAM cairn_sim SEED 1 COUNT 60 LONG 300 A
 cairn_seeds_test(sim_private_copy_seed PROGRAM cairn_sim SEED 89 COUNT 1 ARGS --recovery)
 # The last backup is made while a writer's private copy has an id, but no record.
 cairn_seeds_test(sim_copy_during_backup_seed PROGRAM cairn_sim SEED 229 COUNT 1 ARGS --recovery)
+# A late replica has newer data, but the recorded sequence number, because its chunk was coded and decoded.
+cairn_seeds_test(sim_equal_sequence_seed PROGRAM cairn_sim SEED 220 COUNT 1 ARGS --recovery)
 cairn_seeds_test(sim_recovery_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 1 ARGS --recovery --twice)
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 100 LONG 100 ARGS --kernel --faults none)

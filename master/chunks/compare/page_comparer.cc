@@ -58,7 +58,9 @@ bool is_late_replica(const Machine& machine, const ReplicaStatus& status, const 
 
 // Whether the replica has writes from before a recovery of the metadata that the copies in use lack.
 bool has_unused_writes(const Machine& machine, const ReplicaStatus& status, const ChunkRecord& chunk) {
-  if (is_part(status.chunk) || !status.complete || chunk.shared || status.sequence == chunk.sequence) return false;
+  if (is_part(status.chunk) || !status.complete || chunk.shared) return false;
+  // Sequence numbers begin again when a chunk is decoded.
+  if (status.sequence == chunk.sequence && (chunk.length == 0 || status.length == chunk.length)) return false;
   return status.version > chunk.version && status.version < machine.cluster().version_floor;
 }
 
