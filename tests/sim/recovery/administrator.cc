@@ -100,7 +100,7 @@ void Administrator::recover(bool prefers_rescue) {
                                        : "rescues from a dump alone");
   if (++recoveries_ > 1) record.count("second recoveries");
   restored.as_of_ns = result->imported.dump.header.wall_ns;
-  restored.asked = scene_.disks.present();
+  restored.findable = scene_.judge.findable();
 
   const int64_t started_ns = scene_.wall_ns();
   scene_.start_master();

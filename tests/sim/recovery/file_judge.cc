@@ -126,6 +126,14 @@ void FileJudge::lose_masters() {
   }
 }
 
+std::set<InodeId> FileJudge::findable() const {
+  std::set<InodeId> inodes;
+  for (const auto& [inode, data] : kept_) {
+    if (disks_.serve(disks_.present(), data)) inodes.insert(inode);
+  }
+  return inodes;
+}
+
 void FileJudge::restore(const RestoredMetadata& restored, const std::map<InodeId, std::string>& paths, int64_t now_ns) {
   rescued_.clear();
   for (auto& [inode, file] : files_) {
@@ -198,7 +206,7 @@ void FileJudge::choose_states(JudgedFile& file, const RestoredMetadata& restored
 
 void FileJudge::expect_rescue(InodeId inode, const JudgedFile& file, const RestoredMetadata& restored) {
   const FileState* last = last_change(file);
-  if (!last || !kept_.contains(inode) || !disks_.serve(restored.asked, kept_.at(inode))) return;
+  if (!last || !restored.findable.contains(inode)) return;
   const bool was_missed = !file.exists;
   if (!was_missed && (last->era != era_ || restored.as_of_ns < era_began_ns_)) return;
   size_t cells = last->content.size();
@@ -210,12 +218,21 @@ void FileJudge::expect_rescue(InodeId inode, const JudgedFile& file, const Resto
   const bool was_open = std::ranges::any_of(file.states, [&](const FileState& state) {
     return state.begun_ns <= restored.as_of_ns && state.closed_ns >= restored.as_of_ns - kSealedWithinNs;
   });
-  if (was_open || !disks_.has_copy(last->data())) cells = std::min(cells, file.cut);
-  rescued_.push_back({inode, static_cast<size_t>(written - file.states.data()), cells});
+  // A chunk that is cut before it is sealed may stay open.
+  const auto cuts_open_chunk = [&](const FileState& write, const FileState& next) {
+    return next.cause == Cause::kTruncate && write.closed_ns >= next.begun_ns - kSealedWithinNs &&
+           next.begun_ns <= restored.as_of_ns;
+  };
+  const bool stayed_open = std::ranges::adjacent_find(file.states, cuts_open_chunk) != file.states.end();
+  if (was_open || stayed_open || !disks_.has_copy(last->data())) cells = std::min(cells, file.cut);
+  const bool is_in_backup = !was_missed && written->ended_ns <= restored.as_of_ns;
+  rescued_.push_back({inode, static_cast<size_t>(written - file.states.data()), cells, is_in_backup});
 }
 
 void FileJudge::check_rescued(const std::map<InodeId, Content>& read) {
   for (const Rescued& rescued : std::exchange(rescued_, {})) {
+    // limits.md: a copy that was missing at the backup. The file must be readable at the end.
+    if (rescued.is_in_backup && !read.contains(rescued.inode) && files_.at(rescued.inode).due) continue;
     const auto has_data = [&](const auto& found) {
       if (found.first != rescued.inode && !is_set_aside(files_.at(found.first).path, rescued.inode)) return false;
       return std::ranges::any_of(files_.at(rescued.inode).states | std::views::drop(rescued.state), [&](auto& state) {

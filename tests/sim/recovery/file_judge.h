@@ -60,7 +60,7 @@ struct RestoredMetadata {
   bool is_rescue = false;
   int64_t as_of_ns = 0;
   int64_t lost_ns = 0;  // when the previous masters ended
-  DiskSet asked;        // by `cairn rescue`
+  std::set<InodeId> findable;  // `cairn rescue` has asked the disks with their newest data
   DiskSet reported;     // have certainly reported before the recovery finished
 };
 
@@ -80,6 +80,8 @@ class FileJudge {
   // ---- recoveries
   // Call it when the masters have ended.
   void lose_masters();
+  // The files whose newest data is on running chunkservers.
+  std::set<InodeId> findable() const;
   // `paths`: all files of the restored metadata, except those in snapshots that had been deleted.
   void restore(const RestoredMetadata& restored, const std::map<InodeId, std::string>& paths, int64_t now_ns);
   // Call it after the first reads of all files, before any change.
@@ -99,6 +101,7 @@ class FileJudge {
   struct Rescued {
     InodeId inode;
     size_t state = 0, cells = 0;
+    bool is_in_backup = false;
   };
   void choose_states(JudgedFile& file, const RestoredMetadata& restored, bool existed);
   void expect_rescue(InodeId inode, const JudgedFile& file, const RestoredMetadata& restored);
