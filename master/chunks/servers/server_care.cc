@@ -148,9 +148,12 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const Survival
   log_info("master.server_care", "server={} draining={} maintenance_ms={}", request.server, care.draining,
            request.for_ms);
   if (drains) {
-    const Goal goal = highest_goal(room.core.machine());
+    const Goal goal = room.core.machine().cluster().default_goal;
     const bool has_parts = room.core.machine().counters().cold.coded_chunks() > 0;
     reply.warning = what_hinders(room.servers, request.server, goal, has_parts);
+    // A few chunks with a higher goal must not hide an obstacle for most data.
+    if (reply.warning.empty())
+      reply.warning = what_hinders(room.servers, request.server, highest_goal(room.core.machine()), has_parts);
   } else if (request.care == ServerCare::kMaintenance && request.for_ms > 0) {
     const Result<InodeRecord> root = co_await room.inode(kRootInode);
     if (root) reply.warning = what_hinders_writers(room.servers.view(), room.least_copies(root->attributes.min_copies));
