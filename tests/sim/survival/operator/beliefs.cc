@@ -9,7 +9,7 @@ namespace cairn::survival {
 
 namespace {
 
-// The manual calls a chunkserver full if none of its disks has space for a whole chunk.
+// The manual calls a chunkserver full if it has no space for a whole chunk.
 constexpr uint64_t kSpaceIfNotFull = kChunkSizeBytes + kMiB;
 constexpr uint64_t kUnusedBytes = 4 * kMiB;      // a chunkserver with less gets no new chunks
 constexpr uint64_t kFilledBytesMax = 24 * kMiB;  // more would take too long
@@ -45,9 +45,7 @@ void Beliefs::believe_status() {
   if (says_cannot_write(*status)) {
     scene_.count("status: cannot write");
     Numbers takers = known_takers(*status);
-    std::erase_if(takers, [this](size_t server) {
-      return scene_.servers.space(server).free_bytes < kSpaceIfNotFull * scene_.servers.places({server}).size();
-    });
+    std::erase_if(takers, [this](size_t server) { return scene_.servers.space(server).free_bytes < kSpaceIfNotFull; });
     if (takers.size() >= scene_.files.highest_min_copies())
       scene_.fail("the status warns that data cannot be written, but " + loss_of(takers).text() + " take it");
     return;
