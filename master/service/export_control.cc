@@ -165,6 +165,8 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
     // A new leader cannot recall leases that have not been reported yet. Their mounts would keep the old rights.
     if (able) able = co_await sessions_.wait_reclaimed(reports_until);
     if (!able) co_return able.error();
+    const Result<Semaphore::Permit> turn = co_await turns_.acquire_until(1, core_.world().clock(), reports_until);
+    if (!turn) co_return Error(ErrorCode::kOverload, "other changes of exports are still running");
     const std::shared_ptr<const ExportRules> before = core_.machine().exports();
     Result<void> right = request.remove ? Result<void>() : check_client(rule.client);
     if (!right) co_return right.error();

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/proto/messages.h"
+#include "common/runtime/sync.h"
 #include "master/core/core.h"
 #include "master/leases/lease_table.h"
 #include "master/sessions/recalls.h"
@@ -49,6 +50,8 @@ class ExportControl {
   const OpenFiles& open_files_;
   Recalls& recalls_;
   Sessions& sessions_;
+  // One change at a time: two can together take rights that neither takes alone.
+  Semaphore turns_{core_.world().executor(), 1};
 };
 
 }  // namespace cairn

@@ -315,6 +315,35 @@ TEST_F(Exports, AWaitingMoveObeysAnExportThatIsAddedMeanwhile) {
   EXPECT_TRUE(cluster.run<Result<void>>(1, write_byte).value().failed_with(ErrorCode::kReadOnly));
 }
 
+// Found by `cairn_sim --trees --rules`. Neither removal alone takes /mine away, so its writer got no time to write back.
+TEST_F(Exports, TwoRemovalsAtTheSameTimeLoseNoData) {
+  SimCluster cluster(69, {.mounts = 3});
+  ASSERT_TRUE(cluster.start());
+  auto tree = std::make_shared<Tree>();
+  ASSERT_TRUE(cluster.run<Result<void>>(0, [&](FileSystem&) { return make_tree(cluster.mount_node(0), tree); }));
+  set(cluster, "/mine");
+  const auto open = [&](size_t mount, InodeId file) {
+    return cluster.run<Result<FS::Opened>>(mount, [&](FS& fs) { return fs.open(file, {.write = true}); }).value();
+  };
+  const auto write_byte = [&](size_t mount, FS::HandleId handle) {
+    const auto call = [&](FS& fs) { return fs.write(handle, 0, Buffer::copy_of(std::string("x"))); };
+    return cluster.run<Result<void>>(mount, call).value();
+  };
+  const FS::HandleId mine = open(1, tree->my_file)->handle;
+  ASSERT_TRUE(write_byte(1, mine));
+  ASSERT_TRUE(write_byte(2, open(2, tree->secret)->handle));
+  cluster.mount_node(2).pause();  // the first removal waits for it
+  for (const char* path : {"/", "/mine"}) {
+    const SetExportRequest request{.rule = {.path = path, .client = "*"}, .remove = true};
+    const auto remove = [&](FS&) { return ask_server(cluster.mount_node(0), *parse_address("master:9400"), request); };
+    (void)cluster.run<Result<SetExportReply>>(0, remove, 20ms);
+  }
+  ASSERT_TRUE(write_byte(1, mine));
+  cluster.mount_node(2).resume();
+  cluster.simulator().run_for(3s);
+  EXPECT_TRUE(cluster.run<Result<void>>(1, [&](FS& fs) { return fs.fsync(mine, false); }).value());
+}
+
 TEST_F(Exports, AListingFindsAnExportAfterAPageOfHiddenNames) {
   SimCluster cluster(65, {});
   ASSERT_TRUE(cluster.start());
