@@ -50,7 +50,7 @@ void FileCalls::end_change(const Call& call, File& file, const Result<void>& don
 // ---------------------------------------------------------------- content
 
 Verdict FileCalls::content_verdict(const Call& call, const File& file, size_t cells) const {
-  Verdict verdict{.may_pass = file.unaware.contains(call.mount)};
+  Verdict verdict{.may_pass = file.squashed.contains(call.mount)};
   for (const uint64_t place : file.history.possible(kPlace)) {
     if (place == 0) {  // no rule applies to a removed file that is still open
       verdict.may_pass = true;
@@ -196,7 +196,9 @@ Task<void> FileCalls::move(size_t mount, File* file, size_t directory) {
   // A mount learns only with its next renewal that its exports map users in different ways (docs/limits.md).
   for (const Rules* rules : scene_.rules.since(call.rules_mark)) {
     const auto squashes = [&](size_t one) { return rules->export_for(mount, one) == Export::kSquashed; };
-    if (expects_one_user && squashes(directory) && !squashes(directory_of(from))) file->unaware.insert(mount);
+    if (!squashes(directory) || squashes(directory_of(from))) continue;
+    uint64_t& since = file->squashed.try_emplace(mount, call.began).first->second;
+    if (expects_one_user) since = 0;
   }
   scene_.excuse_losses();
   const auto refusals = [&](const Rules& rules) {

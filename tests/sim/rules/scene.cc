@@ -97,8 +97,8 @@ void Scene::excuse_loss(File& file, size_t mount, uint64_t since) {
 
 void Scene::excuse_losses() {
   for (File& file : files) {
-    for (const size_t mount : file.unaware)
-      excuse_loss(file, mount, 0);
+    for (const auto& [mount, since] : file.squashed)
+      excuse_loss(file, mount, since);
   }
   for (const Danger& danger : dangers_) {
     if (simulator().now() < danger.from) continue;

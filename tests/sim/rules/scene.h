@@ -36,7 +36,9 @@ struct File {
   std::optional<size_t> trash_of = {};  // the directory in whose trash it must be while it has no name
   std::optional<size_t> user = {};      // the mount whose call uses the file
   size_t removal_mark = 0;              // of the rules, when the last removal began
-  std::set<size_t> unaware = {};        // these mounts have moved the file into an export that they did not know yet
+  // The mounts that have moved the file into an export that maps root, each with its Danger::since. They keep their
+  // lease, so only the write-back is refused (docs/limits.md).
+  std::map<size_t, uint64_t> squashed = {};
 
   Witness witness() const { return {Witness::Kind::kFile, number}; }
   bool has_sure_place() const { return history.possible(kPlace).size() == 1; }
