@@ -189,6 +189,8 @@ Task<void> KernelRun::do_truncate(Worker& worker) {
     done.error = co_await vfs.truncate_held(SimKernel::held(file), cells.offset());
   }
   const bool may_refuse = now() >= call->begin + kRefusedAfter && may_refuse_truncation(*call, *history);
+  // If the refused request was a repetition, the first one may have had an effect. The mount then reports EIO.
+  if (may_refuse && (result_.faults > 0 || options_.restarts)) may_fail_until_ = std::max(may_fail_until_, now() + 1ns);
   if (done.error == EBUSY) ++result_.counts["truncations refused with EBUSY"];
   end_content(call, *history, done.error, {may_refuse ? EBUSY : 0});
   if (done.value) worker.open.push_back(done.value);
