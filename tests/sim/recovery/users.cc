@@ -392,7 +392,9 @@ void Users::tidy_up() {
   for (const InodeId inode : changeable()) {
     if (!file(inode).is_known() || scene_.random->chance(1, 2)) continue;
     // Its next `fsync` may report an earlier loss.
-    const auto may_be_lost = [](const FileState& state) { return state.cause == Cause::kUnsyncedWrite; };
+    const auto may_be_lost = [](const FileState& state) {
+      return state.cause == Cause::kUnsyncedWrite || state.cause == Cause::kFailure;
+    };
     if (std::ranges::any_of(file(inode).states, may_be_lost)) continue;
     if (!write_somewhere(inode)) scene_.record.fail(file(inode).path + " cannot be written at the end");
     close(inode);
