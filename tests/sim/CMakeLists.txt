@@ -184,7 +184,9 @@ cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 C
 # An operator acts on the status, on df, and on the answers to stops, maintenances and drains.
 cairn_seeds_test(sim_operator_seeds PROGRAM cairn_sim SEED 1 COUNT 40 LONG 300 ARGS --survival --operator)
 # The chunks that a mount got in advance are only on a chunkserver that is drained.
-cairn_seeds_test(sim_operator_granted_seed PROGRAM cairn_sim SEED 56 COUNT 1 ARGS --survival --operator)
+cairn_seeds_test(sim_operator_granted_seed PROGRAM cairn_sim SEED 41 COUNT 1 ARGS --survival --operator)
+# Drains or maintenances leave too few chunkservers for writers.
+cairn_seeds_test(sim_operator_few_takers_seed PROGRAM cairn_sim SEED 55 COUNT 1 ARGS --survival --operator)
 # The only copy of an open chunk is on a chunkserver that is drained.
 cairn_seeds_test(sim_operator_open_chunk_seed PROGRAM cairn_sim SEED 111 COUNT 1 ARGS --survival --operator)
 # Recoveries of the metadata, with disks that return late.
