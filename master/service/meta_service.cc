@@ -231,6 +231,11 @@ void explain(std::vector<MutationReply::Refusal>& refusals, const std::map<size_
   }
 }
 
+// Every change of the cluster's record makes a new copy of the rules.
+bool are_same_exports(const ExportRules* one, const ExportRules* other) {
+  return one == other || (one && other && *one == *other);
+}
+
 }  // namespace
 
 Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcRequest rpc) {
@@ -268,7 +273,8 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
     if (reply && action) co_await events_.record(session, std::move(*action), std::move(name));
   }
   ticket->reset();
-  if (reply && exports != core_.machine().exports()) moves_.add_all_sessions(*moved, *reply);
+  if (reply && !are_same_exports(exports.get(), core_.machine().exports().get()))
+    moves_.add_all_sessions(*moved, *reply);
   if (reply && !moved->empty()) co_await moves_.finish(session, std::move(*moved), rpc.deadline);
   if (reply && trashed) able = co_await exports_.follow_restored(trashed, reply->attributes.inode);
   if (!able) co_return able.error();

@@ -315,7 +315,24 @@ TEST_F(Exports, AWaitingMoveObeysAnExportThatIsAddedMeanwhile) {
   EXPECT_TRUE(cluster.run<Result<void>>(1, write_byte).value().failed_with(ErrorCode::kReadOnly));
 }
 
-// Found by `cairn_sim --trees --rules`. Neither removal alone takes /mine away, so its writer got no time to write back.
+TEST_F(Exports, AWaitingMoveRecallsNoFilesIfTheExportsStayEqual) {
+  SimCluster cluster(70, {.mounts = 3});
+  ASSERT_TRUE(cluster.start());
+  auto tree = std::make_shared<Tree>();
+  ASSERT_TRUE(cluster.run<Result<void>>(0, [&](FileSystem&) { return make_tree(cluster.mount_node(0), tree); }));
+  set(cluster, "/");
+  ASSERT_TRUE(cluster.run<Result<void>>(1, [&](FS& fs) { return overwrite(fs, tree->my_file, "x"); }).value());
+  ASSERT_TRUE(cluster.run<Result<Entry>>(2, [](FS& fs) { return fs.lookup(kRootInode, "mine"); }).value());
+  cluster.mount_node(2).pause();
+  const auto move = [&](FS& fs) { return fs.rename(kRootInode, "mine", tree->other, "mine", 0); };
+  ASSERT_FALSE(cluster.run<Result<void>>(0, move, 100ms));
+  set(cluster, "/");
+  cluster.mount_node(2).resume();
+  cluster.simulator().run_for(100ms);
+  EXPECT_EQ(cluster.mount_node(1).metrics().counter("cairn_client_recalls_total", "").value(), 0u);
+}
+
+// Found by `cairn_sim --trees --rules`. Neither removal alone takes /mine away, so its writer could not write back.
 TEST_F(Exports, TwoRemovalsAtTheSameTimeLoseNoData) {
   SimCluster cluster(69, {.mounts = 3});
   ASSERT_TRUE(cluster.start());
