@@ -328,26 +328,28 @@ Task<void> PageComparer::even_out(NoteSequences::Item uneven) {
   if (!raised) room_.chunk_log.failed("master.repair_failed", raised.error(), "chunk={}", uneven.chunk);
 }
 
-// Readers cannot use such a replica, and repair cannot overwrite it. Each comparison takes one step: the replica is
-// marked, and then leaves the record. It is garbage after the acceptance, unless a chunk without copies adopts it.
-Task<void> PageComparer::drop_too_new(ServerId server, MarkReplicas::Item item) {
-  const auto compare_again = [this, server] {
-    if (LiveServer* live = room_.servers.find(server)) live->ask_again = true;
-  };
+// Readers cannot use such a replica, and repair cannot overwrite it. So it is marked. It leaves the record only after
+// the acceptance, and if another copy answers: a chunk that loses all its copies adopts it. True if the record changed.
+Task<bool> PageComparer::drop_too_new(ServerId server, MarkReplicas::Item item) {
   const ChunkLock lock = co_await room_.lock(item.chunk);
-  const Result<ChunkRecord> chunk = co_await room_.record(item.chunk);
-  if (!chunk || chunk->version != item.version || !chunk->is_on(server)) co_return;
+  Result<ChunkRecord> chunk = co_await room_.record(item.chunk);
+  if (!chunk || chunk->version != item.version || !chunk->is_on(server)) co_return false;
   if (is_current_on(*chunk, server)) {
     const Result<void> marked = co_await room_.mark(server, ReplicaState::kMissing, {item});
-    if (marked) compare_again();
-    co_return;
+    co_return marked.has_value();
   }
+  if (room_.core.machine().restore()) co_return false;
+  chunk->goal = Goal(1);  // repair may need this server for the other copies
+  const Result<void> confirmed = co_await confirm_other_copies(&room_, {item.chunk, *chunk}, server);
+  if (!confirmed) co_return false;
   SetReplicas rest{.chunk = item.chunk, .expected_version = item.version, .replicas = {}};
   for (const ReplicaRecord& replica : chunk->replicas) {
     if (replica.server != server) rest.replicas.push_back({.server = replica.server, .state = replica.state});
   }
   const Result<ReplyBody> dropped = co_await room_.core.propose(std::move(rest));
-  if (dropped) compare_again();
+  // The server would refuse to delete the recorded version. A later comparison queues the right one.
+  if (dropped) (void)co_await room_.core.propose(RemoveGarbage{.server = server, .chunks = {item.chunk}});
+  co_return dropped.has_value();
 }
 
 Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
@@ -370,8 +372,10 @@ Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   if (done && !missing->empty()) done = co_await room_.mark(server, ReplicaState::kMissing, *missing);
   if (done && !room_.restoring()) done = co_await find_outdated(pass, std::move(found->unsure));
   if (!done) co_return done;
-  for (const MarkReplicas::Item& item : found->too_new)
-    co_await drop_too_new(server, item);
+  for (const MarkReplicas::Item& item : found->too_new) {
+    const bool changed = co_await drop_too_new(server, item);
+    if (changed) pass->needs_another = true;
+  }
   // A repair's copy and a clone are logged only when they are complete.
   std::erase_if(found->garbage, [this](const AddGarbage::Item& item) {
     return room_.running.contains(whole_of(item.chunk)) || room_.cloning.contains(item.chunk);
@@ -415,6 +419,8 @@ Task<Result<void>> PageComparer::compare_next(ChunkPass* pass) {
   pass->chunks += found->page.held.size();
   pass->after = found->page.end;
   pass->ended = pass->after.value == UINT64_MAX;
+  if (LiveServer* server = pass->ended && pass->needs_another ? room_.servers.find(pass->server) : nullptr)
+    server->ask_again = true;
   co_return Result<void>();
 }
 

@@ -23,6 +23,7 @@ struct ChunkPass {
   bool routine = false;
   ChunkId after;  // the chunks up to this one are done
   bool ended = false;
+  bool needs_another = false;  // it has changed records, so that the next pass can do more
   uint64_t chunks = 0, missing = 0, garbage = 0, moved = 0;
   RestoredChunks::Unknown unknown;
 };
@@ -48,7 +49,7 @@ class PageComparer {
   Task<Result<void>> find_outdated(ChunkPass* pass, std::vector<ChunkEntry> chunks);
   // Bumps the version of an open chunk, and fills the replicas that lack the writes up to `uneven.sequence`.
   Task<void> even_out(NoteSequences::Item uneven);
-  Task<void> drop_too_new(ServerId server, MarkReplicas::Item item);
+  Task<bool> drop_too_new(ServerId server, MarkReplicas::Item item);
   Task<Result<void>> resolve(ChunkPass* pass, Differences* found);
 
   ChunkRoom& room_;

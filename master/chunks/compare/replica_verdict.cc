@@ -8,21 +8,23 @@
 namespace cairn {
 
 namespace {
+bool is_too_new(const ReplicaStatus& status, const ChunkRecord& chunk) {
+  return !is_part(status.chunk) && chunk.refs > 0 && status.version > std::max(chunk.version, chunk.highest_version);
+}
+
 // The record does not name the server. Only this function gives verdicts that delete.
 ReplicaVerdict judge_unnamed_replica(const ReplicaFacts& facts) {
   const ReplicaStatus& status = facts.status;
   const ChunkRecord* chunk = facts.chunk;
   if (whole_of(status.chunk) >= facts.next_chunk) return ReplicaVerdict::kKeep;
   if (is_part(status.chunk) && (!chunk || status.version < chunk->version)) return ReplicaVerdict::kOldPart;
+  // The chunk adopts this replica if it loses its last copy, but never adopts garbage.
+  if (chunk && is_too_new(status, *chunk) && chunk->redundancy().is_under_minimum()) return ReplicaVerdict::kKeep;
   // Without an intact replica, a version bump needs GarbageReuse to find this copy. Nothing is deleted before that.
   if (chunk && !is_part(status.chunk) && !chunk->is_coded() && !chunk->redundancy().is_readable())
     return ReplicaVerdict::kGarbage;
   if (chunk && chunk->pending) return ReplicaVerdict::kKeep;  // the server may be joining
   return ReplicaVerdict::kGarbage;
-}
-
-bool is_too_new(const ReplicaStatus& status, const ChunkRecord& chunk) {
-  return !is_part(status.chunk) && chunk.refs > 0 && status.version > std::max(chunk.version, chunk.highest_version);
 }
 }  // namespace
 

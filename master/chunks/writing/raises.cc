@@ -177,8 +177,7 @@ Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkR
   }
   const bool cold = !full && is_too_cold_to_write(record, copies);
   if (cold) choose.room_bytes = record.allocated_bytes + kLeastRoomBytes;
-  Result<std::vector<ServerId>> chosen =
-      room_.servers.choose(choose, room_.core.world().random().next_u64());
+  Result<std::vector<ServerId>> chosen = room_.servers.choose(choose, room_.core.world().random().next_u64());
   // The write would fail, and most chunks stay short. A long one must not try nearly full servers forever.
   if (!chosen && full && copies < record.min_copies && !pace_.stuck(chunk)) {
     choose.room_bytes = kLeastRoomBytes;

@@ -173,6 +173,68 @@ TEST_F(RestoredChunksTest, TheStatusWarnsOfSnapshotsWithLaterData) {
   EXPECT_TRUE(std::ranges::any_of(client.ask(StatusRequest{}).value().warnings, names_it));
 }
 
+// A disk with a newer version misses the import. The other copy has the recorded version, and repair is refused.
+class NewerReplica : public RestoredChunksTest {
+ protected:
+  void SetUp() override {
+    file_ = servers_.write("f", true, 2);
+    take_export();
+    newer().chunks.clear();
+    for (uint64_t id = 1; id <= 3; ++id)
+      servers_[id].refuses = ErrorCode::kIo;
+    restore();
+    servers_.run_for(20s);
+    client_ = std::make_unique<SimClient>(servers_.master, "after it");
+  }
+  testing::SimServer& newer() { return servers_[file_.servers.front()]; }
+  testing::SimServer& older() { return servers_[file_.servers.back()]; }
+  void report_newer() {
+    newer().kill();
+    newer().hold(file_.chunk, 9, kMiB);
+    newer().start(servers_.master);
+    servers_.run_for(10s);
+  }
+  void accept() {
+    ASSERT_TRUE(client_->ask(AcceptRestoreRequest{}));
+    servers_.run_for(10s);
+  }
+  bool is_named() { return servers_.record(file_.chunk).is_on(newer().id()); }
+  void expect_adoption_after_removal() {
+    servers_.run_for(60s);
+    ASSERT_TRUE(client_->ask(RemoveServerRequest{.server = older().id(), .force = true}));
+    servers_.run_for(5s);
+    report_newer();
+    EXPECT_EQ(servers_.record(file_.chunk).version, 9U);
+    EXPECT_TRUE(servers_.record(file_.chunk).redundancy().is_readable());
+  }
+
+  SimServers::File file_;
+  std::unique_ptr<SimClient> client_;
+};
+
+TEST_F(NewerReplica, StaysInTheRecordUntilTheAcceptance) {
+  report_newer();
+  EXPECT_TRUE(is_named());
+  EXPECT_EQ(servers_.record(file_.chunk).redundancy().copies(), 1U);
+  EXPECT_EQ(servers_.count("delete"), 0U);
+}
+
+TEST_F(NewerReplica, IsAdoptedIfTheOtherCopyWasDead) {
+  accept();
+  older().kill();
+  report_newer();
+  EXPECT_TRUE(is_named());
+  expect_adoption_after_removal();
+}
+
+TEST_F(NewerReplica, IsAdoptedIfTheOtherCopyDiesBeforeItsRepair) {
+  accept();
+  report_newer();
+  EXPECT_FALSE(is_named());
+  older().kill();
+  expect_adoption_after_removal();
+}
+
 // The dump has an open chunk of 1 MiB, whose writer has synced 2 MiB. All its disks are missing at the import.
 class LostSinceDump : public RestoredChunksTest {
  protected:
