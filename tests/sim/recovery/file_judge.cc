@@ -161,7 +161,7 @@ void FileJudge::restore(const RestoredMetadata& restored, const std::map<InodeId
     file.lives.emplace_back(now_ns, kForever);
   }
   ++era_;
-  has_imported_ |= !restored.is_rescue;
+  has_old_sizes_ |= !restored.is_rescue || restored.findable.size() < kept_.size();
   era_began_ns_ = now_ns;
 }
 
@@ -195,7 +195,11 @@ void FileJudge::choose_states(JudgedFile& file, const RestoredMetadata& restored
                             return state.cause == Cause::kClone && has_lost_writes(state.data());
                           });
   const bool has_failed = std::ranges::count(file.states, Cause::kFailure, &FileState::cause) > 0;
-  file.is_mixed = may_follow || has_failed || (era_ > 0 && file.is_mixed);
+  // recovery.md: a rescue guesses the size. So the old tail can return next to this era's writes.
+  const bool may_grow = restored.is_rescue && file.has_tail && std::ranges::any_of(states, [this](const auto& state) {
+                          return state.era == era_ && state.cause != Cause::kRead;
+                        });
+  file.is_mixed = may_follow || may_grow || has_failed || (era_ > 0 && file.is_mixed);
   file.is_settled = existed && std::ranges::all_of(states, is_equal);
   file.was_read = false;
   const FileState* last = last_change(file);
@@ -314,7 +318,7 @@ void FileJudge::check_read(InodeId inode, const Content& content, const FileChun
   const auto is_longer = [&](const DiskContents::Piece& piece) {
     return piece.version == file.version && piece.content.size() > content.size();
   };
-  if (has_imported_ && chunk.id && chunk.limit == UINT32_MAX && !was_bumped(chunk.id))
+  if (has_old_sizes_ && chunk.id && chunk.limit == UINT32_MAX && !was_bumped(chunk.id))
     file.has_tail |= std::ranges::any_of(disks_.pieces_of(chunk.id), is_longer);
   if (file.is_mixed || file.is_settled) return;
   if (content != file.content()) record_.count("files that have lost changes in a recovery");
@@ -326,8 +330,8 @@ void FileJudge::check_read(InodeId inode, const Content& content, const FileChun
                          .ended_ns = now_ns,
                          .era = era_});
   file.is_settled = true;
-  // An empty file can be read without its chunk.
-  if (!content.empty()) file.due = file.states.back().data();
+  // An empty file can be read without its chunk, and a short one from the parts that a deletion has left.
+  if (!content.empty() && (!chunk.id || disks_.hold(disks_.all(), {chunk.id}))) file.due = file.states.back().data();
 }
 
 void FileJudge::check_unreadable(InodeId inode) {

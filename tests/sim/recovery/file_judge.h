@@ -49,7 +49,7 @@ struct JudgedFile {
   size_t cut = SIZE_MAX;                                // the lowest size to which its chunk was cut, except 0
   std::optional<Data> due = {};                         // the file must be readable if the disks have this
   bool was_read = false;                                // in this era
-  bool has_tail = false;                                // an import has left later data past its end
+  bool has_tail = false;                                // a recovery has left later data past its end
   uint64_t version = 0;                                 // of its chunk's record, at the last read
 
   const Content& content() const { return states.back().content; }
@@ -59,9 +59,9 @@ struct JudgedFile {
 struct RestoredMetadata {
   bool is_rescue = false;
   int64_t as_of_ns = 0;
-  int64_t lost_ns = 0;  // when the previous masters ended
+  int64_t lost_ns = 0;         // when the previous masters ended
   std::set<InodeId> findable;  // `cairn rescue` has asked the disks with their newest data
-  DiskSet reported;     // have certainly reported before the recovery finished
+  DiskSet reported;            // have certainly reported before the recovery finished
 };
 
 class FileJudge {
@@ -117,7 +117,7 @@ class FileJudge {
   const DiskContents& disks_;
   std::map<InodeId, JudgedFile> files_;
   size_t era_ = 0;
-  bool has_imported_ = false;
+  bool has_old_sizes_ = false;  // after an import, or a rescue that has missed a disk
   int64_t era_began_ns_ = 0;
   uint64_t version_at_loss_ = 0;  // the highest one of any chunk when the masters were last lost
   std::set<ChunkId> bumped_;      // in the eras before this one, except the first
