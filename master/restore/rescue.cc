@@ -205,10 +205,14 @@ bool has_a_name(const Result<InodeRecord>& file) {
 }
 
 // False if in doubt. Repair and coding change the version, too, and a decoded chunk has the sequence number 1.
-bool has_later_writes(const FoundChunk& found, const ChunkRecord& record) {
+bool has_later_writes(const FoundChunk& found, const ChunkRecord& record, const ClusterRecord& cluster) {
   if (record.shared || found.version < record.version) return false;
   if (found.version == record.version && found.sequence <= record.sequence) return false;
   if (record.length != 0 && found.length > record.length) return true;
+  // An earlier recovery has found writes, but has not recorded their sequence number yet.
+  const bool is_adopted =
+      record.state == ChunkState::kOpen && cluster.restore && record.session == cluster.restore->session;
+  if (is_adopted && record.sequence == 0) return true;
   const uint64_t last = record.is_coded() ? 1 : record.sequence;
   return last != 0 && found.sequence > last;
 }
@@ -257,7 +261,7 @@ Result<void> attach(const Machine& machine, const CounterRecord& dumped, const C
   for (const FoundChunk& chunk : found) {
     Result<ChunkRecord> known = machine.chunk(chunk.chunk, ReadMode::kMayBlock);
     const bool is_attached = known && known->refs > 0;
-    const bool is_written = is_attached && has_later_writes(chunk, *known);
+    const bool is_written = is_attached && has_later_writes(chunk, *known, cluster);
     if (is_attached && !is_written && dumped.orphans == 0) continue;
     const Result<InodeRecord> file = machine.inode(chunk.inode, ReadMode::kMayBlock);
     const bool named = has_a_name(file);

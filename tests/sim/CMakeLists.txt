@@ -197,6 +197,8 @@ cairn_seeds_test(sim_private_copy_seed PROGRAM cairn_sim SEED 89 COUNT 1 ARGS --
 cairn_seeds_test(sim_copy_during_backup_seed PROGRAM cairn_sim SEED 229 COUNT 1 ARGS --recovery)
 # A late replica has newer data, but the recorded sequence number, because its chunk was coded and decoded.
 cairn_seeds_test(sim_equal_sequence_seed PROGRAM cairn_sim SEED 220 COUNT 1 ARGS --recovery)
+# The last backup has a chunk that an import has adopted, but not recovered yet.
+cairn_seeds_test(sim_backup_after_import_seed PROGRAM cairn_sim SEED 589 COUNT 1 ARGS --recovery)
 cairn_seeds_test(sim_recovery_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 1 ARGS --recovery --twice)
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 100 LONG 100 ARGS --kernel --faults none)
