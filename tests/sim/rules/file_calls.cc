@@ -39,6 +39,9 @@ void FileCalls::end_change(const Call& call, File& file, const Result<void>& don
   if (!file.has_sure_place()) {
     verdict.refusals.insert({ErrorCode::kStale, ErrorCode::kNotFound});
     scene_.excuse_loss(file, call.mount, call.began);
+    // It may be in the trash, and the lost data of a removed file causes no error.
+    if (file.trash_of && std::ranges::count(file.history.possible(kPlace), 0) > 0)
+      file.history.reported(call.mount, file.witness());
   }
   if (done && scene_.mounts[call.mount].is_late) verdict.may_pass = true;
   scene_.end(call, done, verdict, file.witness());
@@ -200,12 +203,15 @@ Task<void> FileCalls::move(size_t mount, File* file, size_t directory) {
     uint64_t& since = file->squashed.try_emplace(mount, call.began).first->second;
     if (expects_one_user) since = 0;
   }
+  const bool changes_box = box_of(directory) != box_of(directory_of(from));
+  if (changes_box && scene_.rules.export_varies(call.rules_mark, mount, directory))
+    file->moved_into_change[mount] = directory;
   scene_.excuse_losses();
   const auto refusals = [&](const Rules& rules) {
     return rules.refusals_of_file_move(mount, directory_of(from), directory);
   };
   end_change(call, *file, done, scene_.verdict(call, refusals));
-  if (done && box_of(directory) != box_of(directory_of(from))) scene_.count("moves of files between boxes");
+  if (done && changes_box) scene_.count("moves of files between boxes");
 }
 
 // The lost data of a removed file causes no error.

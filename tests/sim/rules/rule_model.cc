@@ -139,4 +139,11 @@ std::vector<const Rules*> RuleHistory::since(size_t mark) const {
   return found;
 }
 
+bool RuleHistory::export_varies(size_t mark, size_t mount, size_t directory) const {
+  const auto differs = [&](const Rules* one) {
+    return one->export_for(mount, directory) != now_.export_for(mount, directory);
+  };
+  return std::ranges::any_of(since(mark), differs);
+}
+
 }  // namespace cairn::rule_sim

@@ -88,6 +88,7 @@ class RuleHistory {
   size_t mark() const { return mark_; }
   // All rules that may have applied since mark() returned `mark`.
   std::vector<const Rules*> since(size_t mark) const;
+  bool export_varies(size_t mark, size_t mount, size_t directory) const;  // among since(mark)
 
  private:
   void publish();

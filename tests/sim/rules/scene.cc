@@ -99,6 +99,10 @@ void Scene::excuse_losses() {
   for (File& file : files) {
     for (const auto& [mount, since] : file.squashed)
       excuse_loss(file, mount, since);
+    for (const auto& [mount, directory] : std::exchange(file.moved_into_change, {})) {
+      excuse_loss(file, mount, 0);
+      if (rules.export_varies(rules.mark(), mount, directory)) file.moved_into_change[mount] = directory;
+    }
   }
   for (const Danger& danger : dangers_) {
     if (simulator().now() < danger.from) continue;

@@ -39,6 +39,8 @@ struct File {
   // The mounts that have moved the file into an export that maps root, each with its Danger::since. They keep their
   // lease, so only the write-back is refused (docs/limits.md).
   std::map<size_t, uint64_t> squashed = {};
+  // Each of these mounts has moved the file into a directory whose export is changing (docs/limits.md).
+  std::map<size_t, size_t> moved_into_change = {};
 
   Witness witness() const { return {Witness::Kind::kFile, number}; }
   bool has_sure_place() const { return history.possible(kPlace).size() == 1; }
