@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/units.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/lost_since_dump.h"
 
@@ -41,6 +42,12 @@ Lease MetaLeases::share(SessionId session, const Attributes& attributes, LeaseTa
 
 bool MetaLeases::is_behind(const Attributes& attributes) const {
   return attributes.writer_ahead && !leases_.exclusive_holder(attributes.inode);
+}
+
+Task<void> MetaLeases::keep_synced_data(SessionId session, InodeId inode, TimePoint deadline) {
+  const Result<Attributes> file = co_await attributes_of(inode);
+  if (!file || !file->writer_ahead || file->size == 0 || leases_.exclusive_holder(inode) != session) co_return;
+  (void)co_await chunks_.recover_range(SessionId(), inode, (file->size - 1) / kChunkSizeBytes, 1, deadline);
 }
 
 Lease MetaLeases::take_exclusive(SessionId session, InodeId inode, Lease lease) {

@@ -28,6 +28,9 @@ class MetaLeases {
   Lease take_exclusive(SessionId session, InodeId inode, Lease lease);
   // The file's writer died ahead of its commits: its data must be recovered before these attributes can be relied on.
   bool is_behind(const Attributes& attributes) const;
+  // Call this before answering a commit that the exports refuse. If the session is ahead of its commits, recovers the
+  // end of the file: synced data must stay. If that fails, IdleChunks does it later.
+  Task<void> keep_synced_data(SessionId session, InodeId inode, TimePoint deadline);
 
   // ---- changes that other sessions have made without asking
   // False if another session may have changed the inode (names or extended attributes), and has not yet reported this.

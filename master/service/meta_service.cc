@@ -1,6 +1,7 @@
 #include "master/service/meta_service.h"
 
 #include <algorithm>
+#include <concepts>
 #include <utility>
 
 #include "common/base/units.h"
@@ -54,6 +55,11 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
   recalls_.set_kept_waiting([this](SessionId session) { return chunks_.keeps_waiting(session); });
 }
 
+static InodeId committed_by(const MetaOp& op) {
+  const auto* commit = std::get_if<CommitOp>(&op);
+  return commit ? commit->inode : InodeId();
+}
+
 template <class Request, class Function>
 void MetaService::add(MethodTable& methods, Function answer) {
   methods.add_raw<Request>([this, answer](RpcRequest rpc) {
@@ -67,6 +73,7 @@ void MetaService::add(MethodTable& methods, Function answer) {
                     .deadline = rpc.deadline};
       if (access.client) access.wants = wants_of(*request);
       if (access.client) access.refusal_cause = refusal_cause(ClientRights::access_of(*access.client), *request);
+      if constexpr (std::same_as<Request, MutateRequest>) access.committed = committed_by(request->op);
       return if_allowed(std::move(access), run_handler<Request>(answer, std::move(request), std::move(rpc)));
     } else {
       return run_handler<Request>(answer, std::move(request), std::move(rpc));
@@ -211,6 +218,9 @@ Task<Result<RpcMessage>> MetaService::if_allowed(Access access, Task<Result<RpcM
     if (!reply) reply = with_refusal_cause(reply.error(), access.refusal_cause);
   } else {
     reply = able.error();
+    const ErrorCode code = able.code();
+    if (access.committed && (code == ErrorCode::kReadOnly || code == ErrorCode::kAccess || code == ErrorCode::kStale))
+      co_await leases_.keep_synced_data(access.session, access.committed, access.deadline);
   }
   // The answer, and its lease, may exceed the client's new rights.
   if (access.client != rights_.restricted(*access.connection))
@@ -252,8 +262,14 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
   if (!ticket) co_return ticket.error();
   Result<void> able;
   std::map<size_t, Error> refused;
-  if (ClientRights::ClientRef client = rights_.restricted(*rpc.connection))
+  std::vector<InodeId> committed;  // by each entry of a journal, before adapt() replaces the refused ones
+  if (ClientRights::ClientRef client = rights_.restricted(*rpc.connection)) {
+    if (const auto* journal = std::get_if<JournalOp>(&request.op)) {
+      for (const JournalEntry& entry : journal->entries)
+        committed.push_back(committed_by(entry.op));
+    }
     able = co_await rights_.adapt(client, request, refused);
+  }
   if (able && claims_.is_needed()) able = co_await claims_.check(request.session, request.op);
   if (!able) co_return able.error();
   const SessionId session = request.session;
@@ -273,6 +289,9 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
     if (reply && action) co_await events_.record(session, std::move(*action), std::move(name));
   }
   ticket->reset();
+  for (const auto& [entry, reason] : refused) {
+    if (reply && committed[entry]) co_await leases_.keep_synced_data(session, committed[entry], rpc.deadline);
+  }
   if (reply && !are_same_exports(exports.get(), core_.machine().exports().get()))
     moves_.add_all_sessions(*moved, *reply);
   if (reply && !moved->empty()) co_await moves_.finish(session, std::move(*moved), rpc.deadline);

@@ -45,6 +45,7 @@ class MetaService {
     TimePoint deadline;
     std::vector<Want> wants;
     std::string refusal_cause;
+    InodeId committed = {};  // the file, if the request is a commit
   };
 
   // Adds a handler for requests within a session. Before it is called, this is verified: the session exists and belongs

@@ -361,6 +361,31 @@ TEST_F(Exports, TwoRemovalsAtTheSameTimeLoseNoData) {
   EXPECT_TRUE(cluster.run<Result<void>>(1, [&](FS& fs) { return fs.fsync(mine, false); }).value());
 }
 
+// Found by `cairn_sim --trees --rules`. Only the replicas knew the size after the second fsync.
+TEST_F(Exports, SyncedDataStaysIfItsWriterMissesTheTimeToWriteBack) {
+  SimCluster cluster(71, {.mounts = 2, .client = {.names_local = true}});
+  ASSERT_TRUE(cluster.start());
+  auto tree = std::make_shared<Tree>();
+  ASSERT_TRUE(cluster.run<Result<void>>(0, [&](FileSystem&) { return make_tree(cluster.mount_node(0), tree); }));
+  const auto open = [&](FS& fs) { return fs.open(tree->my_file, {.write = true}); };
+  const FS::HandleId handle = cluster.run<Result<FS::Opened>>(1, open).value()->handle;
+  for (const uint64_t offset : {0, 1}) {
+    const auto write_byte = [&](FS& fs) { return fs.write(handle, offset, Buffer::copy_of(std::string("x"))); };
+    ASSERT_TRUE(cluster.run<Result<void>>(1, write_byte).value());
+    ASSERT_TRUE(cluster.run<Result<void>>(1, [&](FS& fs) { return fs.fsync(handle, false); }).value());
+  }
+  cluster.mount_node(1).pause();
+  const SetExportRequest request{.rule = {.path = "/", .client = "*", .read_only = true}};
+  const auto restrict = [&](FS&) { return ask_server(cluster.mount_node(0), *parse_address("master:9400"), request); };
+  (void)cluster.run<Result<SetExportReply>>(0, restrict, 100ms);
+  cluster.simulator().run_for(5500ms);
+  cluster.mount_node(1).resume();
+  cluster.simulator().run_for(1s);
+  const auto found = cluster.run<Result<Entry>>(0, [&](FS& fs) { return fs.lookup(tree->mine, "file"); }).value();
+  ASSERT_TRUE(found);
+  EXPECT_EQ(found->attributes.size, 2u);
+}
+
 TEST_F(Exports, AListingFindsAnExportAfterAPageOfHiddenNames) {
   SimCluster cluster(65, {});
   ASSERT_TRUE(cluster.start());
