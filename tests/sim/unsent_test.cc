@@ -68,6 +68,25 @@ TEST(Unsent, PagesInNoOrderAreTheFileForAllMounts) {
   }
 }
 
+Task<Result<Payload>> punch_unsent_page(FS& fs) {
+  const Result<OpenFile> made = co_await make_open_file(fs, "small");
+  if (!made) co_return made.error();
+  Result<void> done = co_await fs.write(made->handle, 0, Buffer::copy_of("abcd"));
+  if (done) done = co_await fs.change_range(made->handle, FS::RangeChange::kPunch, 1, 2, true, {});
+  if (!done) co_return done.error();
+  Result<Payload> data = co_await fs.read(made->handle, 0, 4);
+  co_return data;
+}
+
+// The mount caches the last page of a small file when it sends the file.
+TEST(Unsent, AHoleInAnUnsentFileReadsAsZeros) {
+  SimCluster cluster(1, {});
+  ASSERT_TRUE(cluster.start());
+  const auto read = cluster.run<Result<Payload>>(0, punch_unsent_page);
+  ASSERT_TRUE(read && *read);
+  EXPECT_EQ(flatten(**read).view(), std::string_view("a\0\0d", 4));
+}
+
 // Every file keeps its data until its write-back; together they use all the memory.
 Task<Result<void>> write_many_files(FS& fs) {
   std::vector<FS::HandleId> handles;

@@ -192,6 +192,7 @@ Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, TimePoi
 Task<Result<uint64_t>> Sender::zero_next(uint64_t begin, uint64_t end, TimePoint until) {
   WriteErrors::Moment began = errors_.now();
   Result<void> sent = co_await send_all(Delivery::kAccepted, until);
+  shared_.ranges.forget(inode_.id());  // sending may have cached pages under the generation of this change
   if (!sent) co_return sent.error();
   uint64_t last = chunk_index(end - 1);
   uint64_t index = chunk_index(begin);
