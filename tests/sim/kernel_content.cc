@@ -119,7 +119,7 @@ Task<void> KernelRun::do_append(Worker& worker) {
   FileHistory::Appends& appends = history->appends;
   if (appends.calls.empty()) {
     const std::vector<uint64_t> sizes = history->size.possible(now());
-    if (sizes.size() > 1 || history->truncations > 0) co_return;
+    if (sizes.size() > 1 || !history->truncating.empty()) co_return;
     const uint64_t end = sizes.front() / kCellBytes;
     appends = {.write = kAppended + next_write_++, .cells = 1 + random_->below(3), .begin = end, .end = end};
   }
@@ -172,8 +172,7 @@ Task<void> KernelRun::do_truncate(Worker& worker) {
   ++result_.counts[history->stores.empty() ? "truncations" : "truncations during other changes"];
   const CallPtr call = begin_content(worker, file, what, cells, Way::kDirect);
   if (!by_handle) call->file = 0;
-  ++history->truncations;
-  call->after.push_back([history] { --history->truncations; });
+  call->after.push_back([history, one = history->truncating.insert(worker.mount)] { history->truncating.erase(one); });
   change(call, history->size, cells.offset());
   for (uint64_t cell = cells.first; cell < cells.end(); ++cell)
     change(call, history->cell(cell), 0);
@@ -234,7 +233,7 @@ Task<void> KernelRun::do_copy(Worker& worker) {
   }
   const FileHistoryPtr source = from ? file_of(SimKernel::inode_of(from)) : nullptr;
   const FileHistoryPtr target = changeable(to);
-  if (!source || source->lost || source->truncations > 0 || !target || !target->appends.calls.empty()) co_return;
+  if (!source || source->lost || !source->truncating.empty() || !target || !target->appends.calls.empty()) co_return;
   const std::vector<uint64_t> sizes = source->size.possible(now());
   if (sizes.size() > 1 || sizes.front() == 0) co_return;
   const uint64_t first = random_->chance(1, 4) ? random_->below(sizes.front() / kCellBytes) : 0;

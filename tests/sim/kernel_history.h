@@ -98,10 +98,9 @@ struct FileHistory {
   bool lost = false;       // data that was not durable may be lost: do not check bytes and size any more
   bool time_lost = false;  // a mount has lost its session: do not check the time any more
   bool mode_changed = false;
-  // The numbers of pending calls.
-  uint32_t truncations = 0;
-  uint32_t copies = 0;     // from this file, which must not change meanwhile
-  TimePoint changed_at{};  // when a change of bytes last ended
+  std::multiset<size_t> truncating;  // the mount of each pending truncation
+  uint32_t copies = 0;               // pending ones from this file, which must not change meanwhile
+  TimePoint changed_at{};            // when a change of bytes last ended
   // Appends that overlap write equal records, so their order does not matter.
   struct Appends {
     uint64_t write = 0;

@@ -215,8 +215,8 @@ bool KernelRun::run_for(Duration duration) {
 
 void KernelRun::start_mount(size_t mount) {
   SimKernelSettings settings = settings_;
-  settings.on_cleared_write = [this](uint64_t inode) {
-    ++result_.counts["writes cleared by the kernel"];
+  settings.on_known_gap = [this](uint64_t inode) {
+    ++result_.counts["known gaps of the kernel"];
     if (const FileHistoryPtr file = file_of(inode)) file->lost = true;
   };
   if (options_.story) {

@@ -90,8 +90,9 @@ Task<void> KernelRun::do_store(Worker& worker) {
       co_await vfs.store(file, cells.offset(), cells_of(write, cells.offset(), cells.bytes()), asks_size);
   int error = stored == EFAULT ? 0 : stored;
   const auto is_shorter = [&](uint64_t size) { return size < cells.end() * kCellBytes; };
-  // If the kernel may have an old mode, fstat may not update the size (docs/limits.md, "Known gaps").
-  if (stored == EFAULT && asks_size && !history->mode_changed && !history->lost && !call->may_be_old &&
+  // If the kernel may have an old mode, or is truncating the file, fstat may not update the size (docs/limits.md).
+  const bool knows_size = asks_size && !history->mode_changed && !history->truncating.contains(worker.mount);
+  if (stored == EFAULT && knows_size && !history->lost && !call->may_be_old &&
       !history->size.may_be(size_since(*call), now(), is_shorter))
     fail(fmt::format("call {} ({}) gets SIGBUS;{}", call->number, call->what, history->size.describe()));
   // Without fstat, the kernel may still have the size from before a truncation.

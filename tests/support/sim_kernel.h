@@ -65,8 +65,8 @@ struct SimKernelSettings {
   uint64_t late_one_in = 50;
   // Simulates memory pressure: once in this many path lookups, the cached entry is gone. 0: never.
   uint64_t evicts_one_in = 200;
-  // Called when a write-back clears bytes that a running write() has put into the last page (docs/limits.md).
-  std::function<void(uint64_t inode)> on_cleared_write;
+  // Called when the kernel itself discards a file's newer bytes or size, in a case that docs/limits.md names.
+  std::function<void(uint64_t inode)> on_known_gap;
   // Receives one line per request, reply and notification, for people.
   std::function<void(const std::string&)> trace;
 };

@@ -344,7 +344,7 @@ Task<int> SimKernel::write_back(InodePtr inode, PagePtr page) {
   if (!file || at >= inode->size) co_return 0;
   if (settings_.clears_tail && inode->size - at < kSimPageBytes) {
     std::fill(page->data.begin() + static_cast<ptrdiff_t>(inode->size - at), page->data.end(), '\0');
-    if (page->written_past_end && settings_.on_cleared_write) settings_.on_cleared_write(inode->number);
+    if (page->written_past_end && settings_.on_known_gap) settings_.on_known_gap(inode->number);
   }
   page->write_back = true;
   ++file->write_backs;

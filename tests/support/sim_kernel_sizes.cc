@@ -42,9 +42,8 @@ Task<int> SimKernel::set_locked(InodePtr inode, fuse_setattr_in what, uint32_t l
     set_attributes(*inode, out.attr, is_old ? TimePoint() : until(out.attr_valid, out.attr_valid_nsec));
     const uint64_t before = std::exchange(inode->size, out.attr.size);
     if (!inode->directory() && before != out.attr.size) {
-      if (before < out.attr.size && has_dirty_tail(*inode, before) && settings_.clears_tail &&
-          settings_.on_cleared_write)
-        settings_.on_cleared_write(inode->number);
+      if (before < out.attr.size && has_dirty_tail(*inode, before) && settings_.clears_tail && settings_.on_known_gap)
+        settings_.on_known_gap(inode->number);
       co_await clear_tail(inode, before, out.attr.size);
       co_await truncate_pages(inode, out.attr.size);
       co_await drop_pages(inode, 0, UINT64_MAX);
@@ -112,6 +111,8 @@ Task<int> SimKernel::truncate_in_open(FilePtr file) {
   invalidate_attributes(*inode);
   co_await truncate_pages(inode, 0);
   const RwLock::Hold lock = co_await RwLock::exclusive(inode->lock);
+  const bool hides_growth = inode->size != 0 && world_.clock().now() < inode->attributes_until;
+  if (hides_growth && settings_.on_known_gap) settings_.on_known_gap(inode->number);
   inode->size = 0;
   co_await truncate_pages(inode, 0);
   co_return 0;
