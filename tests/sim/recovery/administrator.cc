@@ -170,7 +170,7 @@ void Administrator::accept() {
       absences_.stop_server(*newer);
     }
   }
-  scene_.judge.accept();
+  if (scene_.record.ok()) scene_.judge.accept(scene_.machine());
   absences_.set_stage("after the acceptance");
 }
 

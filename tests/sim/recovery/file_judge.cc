@@ -249,12 +249,14 @@ void FileJudge::check_rescued(const std::map<InodeId, Content>& read) {
   }
 }
 
-void FileJudge::accept() {
+void FileJudge::accept(const Machine& machine) {
   for (const auto& [inode, data] : kept_) {
     const JudgedFile& file = files_.at(inode);
     if (!file.exists || !file.is_known() || file.states.back().chunk != data.chunk) continue;
     if (was_bumped(data.chunk) || bumped_.contains(data.chunk)) continue;
-    if (file.was_read && !disks_.serve_version(disks_.all(), data, file.version) &&
+    // A late replica may have become the chunk since the last read.
+    const uint64_t version = machine.chunk_uncached(data.chunk).value_or(ChunkRecord()).version;
+    if (file.was_read && !disks_.serve_version(disks_.all(), data, version) &&
         disks_.serve(disks_.present(), data))
       record_.fail("the acceptance has given up newer data on a running chunkserver: " + describe(inode));
   }

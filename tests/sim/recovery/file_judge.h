@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "master/namespace/machine.h"
 #include "tests/sim/mirror/run_record.h"
 #include "tests/sim/recovery/disk_contents.h"
 
@@ -87,7 +88,7 @@ class FileJudge {
   // Call it after the first reads of all files, before any change.
   void check_rescued(const std::map<InodeId, Content>& read);
   // The administrator gives up all that the metadata does not show.
-  void accept();
+  void accept(const Machine& machine);
 
   // ---- checks
   void check_read(InodeId inode, const Content& content, const FileChunk& chunk, int64_t now_ns);
