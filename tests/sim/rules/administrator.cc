@@ -445,6 +445,9 @@ Task<void> Administrator::recycle_box(size_t box, size_t mount) {
   ++scene_.mounts[mount].commands;
   while (std::ranges::any_of(scene_.mounts, [](const MountState& one) { return one.calls > 0; }))
     co_await scene_.sleep(0, kCommandPauseMax / 4);
+  // Such a file may keep the box, whose quota would then refuse the restore of its subdirectory.
+  if (rules[box].quota == Quota::kFull && !std::ranges::all_of(scene_.files, &File::has_sure_place))
+    co_await set_quota(box, Quota::kNone);
   const Call call = scene_.begin(mount, "remove and restore " + rules.path(box));
   const InodeId before = scene_.directories[box];
   const Result<void> done = co_await on_mount(mount, remove_and_restore(box, mount));
