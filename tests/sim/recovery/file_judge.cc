@@ -256,8 +256,7 @@ void FileJudge::accept(const Machine& machine) {
     if (was_bumped(data.chunk) || bumped_.contains(data.chunk)) continue;
     // A late replica may have become the chunk since the last read.
     const uint64_t version = machine.chunk_uncached(data.chunk).value_or(ChunkRecord()).version;
-    if (file.was_read && !disks_.serve_version(disks_.all(), data, version) &&
-        disks_.serve(disks_.present(), data))
+    if (file.was_read && !disks_.serve_version(disks_.all(), data, version) && disks_.serve(disks_.present(), data))
       record_.fail("the acceptance has given up newer data on a running chunkserver: " + describe(inode));
   }
   kept_.clear();
