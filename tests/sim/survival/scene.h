@@ -19,6 +19,8 @@ namespace cairn::survival {
 
 // The free space with which a chunkserver certainly gets new chunks: the manual's 4 MiB, and some for the next writes.
 inline constexpr uint64_t kSpaceForWriters = 5 * kMiB;
+// The manual calls a chunkserver full if it has no space for a whole chunk.
+inline constexpr uint64_t kSpaceIfNotFull = kChunkSizeBytes + kMiB;
 
 struct Scene {
   Scene(uint64_t seed, const WorkloadOptions& options, const OperatorSettings& settings);
@@ -51,7 +53,11 @@ struct Scene {
   Numbers takers(uint64_t free_bytes = kSpaceForWriters, const Numbers& excused = {});
   // The chunkservers that a write to the file needs, or a new file in the directory. Needs a leader.
   size_t min_copies_of(InodeId inode);
-  // The directories and files for which so many takers are enough. The files must survive the loss. Needs a leader.
+  // Whether a write needs a new copy in place of a lost one, and only full chunkservers could take it. The writer then
+  // waits (docs/limits.md). Needs a leader.
+  bool lacks_replacement(InodeId file);
+  // The directories and files for which so many takers are enough. The files must survive the loss, and must not lack
+  // a replacement before it. Needs a leader.
   std::set<InodeId> writable_with(size_t takers, const Loss& loss = {});
 
   // Makes one attempt, so that the answer is about this moment. Runs the simulation.

@@ -9,8 +9,6 @@ namespace cairn::survival {
 
 namespace {
 
-// The manual calls a chunkserver full if it has no space for a whole chunk.
-constexpr uint64_t kSpaceIfNotFull = kChunkSizeBytes + kMiB;
 constexpr uint64_t kUnusedBytes = 4 * kMiB;      // a chunkserver with less gets no new chunks
 constexpr uint64_t kFilledBytesMax = 24 * kMiB;  // more would take too long
 
