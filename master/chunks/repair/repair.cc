@@ -60,9 +60,9 @@ Task<void> Repair::run() {
   for (;;) {
     found_ = false;
     const size_t steps = room_.restoring() || room_.servers.cut_off() ? 0 : free_steps();
-    bool begun = false;
-    if (steps > 0 && queue_.waiting() > 0) begun = co_await begin_some(steps);
-    if (!begun && !found_) (void)co_await room_.repaired.wait_until(room_.clock(), room_.now() + kLookAgain);
+    bool goes_on = false;
+    if (steps > 0 && queue_.waiting() > 0) goes_on = co_await begin_some(steps);
+    if (!goes_on && !found_) (void)co_await room_.repaired.wait_until(room_.clock(), room_.now() + kLookAgain);
     (void)co_await tasks_.sleep_for(kGather);
   }
 }
@@ -107,7 +107,9 @@ Task<bool> Repair::begin_some(size_t steps) {
     auto entry = std::ranges::find(next, chunk, &RepairQueue::Entry::chunk);
     queue_.add(*entry);
   }
-  co_return !planned->pending.empty() || !planned->plan.steps.empty();
+  // The survey finds chunks without a place again and again. After a pause, they would be ahead of the others again.
+  const bool others_are_next = planned->plan.waiting.empty() && queue_.waiting() > 0;
+  co_return !planned->pending.empty() || !planned->plan.steps.empty() || others_are_next;
 }
 
 }  // namespace cairn

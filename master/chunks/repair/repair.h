@@ -39,7 +39,7 @@ class Repair {
   Task<void> run();
   // How many steps may begin now.
   size_t free_steps() const;
-  // Plans and begins steps for the most urgent chunks. False if none could begin.
+  // Plans and begins steps for the most urgent chunks. False if another pass would be in vain now.
   Task<bool> begin_some(size_t steps);
   Task<void> finish_pending(ChunkId chunk);
 
