@@ -65,7 +65,7 @@ std::string what_hinders(const ServerTable& servers, ServerId leaving, Goal goal
         kFourPlusTwo.machines_needed());
   }
   // Only an estimate: `used` includes other files on the same disks, and chunks may have lower goals.
-  if (room < used || !others)
+  if (room < used || !others || (has_parts && plan_parts(view, kFourPlusTwo, /*label=*/0, /*seed=*/0).empty()))
     return "the other chunkservers may have too little free space: if chunks stay, add chunkservers or disks";
   return {};
 }
