@@ -56,6 +56,12 @@ bool is_late_replica(const Machine& machine, const ReplicaStatus& status, const 
   return takes_late_replica(machine.cluster(), chunk, status.version);
 }
 
+// Whether AdoptReplicas refuses this replica only because it may differ from the other copies: see adopt_equal().
+bool is_spare_replica(const ReplicaStatus& status, const ChunkRecord& chunk, ServerId server) {
+  if (is_part(status.chunk) || status.version != chunk.version || is_current_on(chunk, server)) return false;
+  return chunk.state == ChunkState::kSealed && (status.state != chunk.state || status.length != chunk.length);
+}
+
 // Whether the replica has writes from before a recovery of the metadata that the copies in use lack.
 bool has_unused_writes(const Machine& machine, const ReplicaStatus& status, const ChunkRecord& chunk) {
   if (is_part(status.chunk) || !status.complete || chunk.shared) return false;
@@ -109,6 +115,7 @@ struct PageComparer::Differences {
   std::vector<ReplicaStatus> unknown;
   std::vector<InodeId> changed_in_snapshots;
   InodeId unused_writes;
+  bool has_spare = false;
   uint64_t stale = 0;
 };
 
@@ -179,6 +186,7 @@ void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRe
                            .is_routine = routine,
                            .knows_moves = knows_moves};
   if (restore) note_restored(status, judge_restored_replica(facts));
+  if (restore && !restore->finished && chunk && is_spare_replica(status, *chunk, page.server)) has_spare = true;
   switch (judge_replica(facts)) {
     case ReplicaVerdict::kKeep:
       break;
@@ -416,6 +424,7 @@ Task<Result<void>> PageComparer::compare_next(ChunkPass* pass) {
 
   pass->unknown.add(found->unknown, found->stale);
   if (found->unused_writes) pass->unknown.newer = found->unused_writes;
+  if (found->has_spare) pass->unknown.has_spare = true;
   pass->chunks += found->page.held.size();
   pass->after = found->page.end;
   pass->ended = pass->after.value == UINT64_MAX;

@@ -103,6 +103,7 @@ Task<void> RestoredChunks::run() {
       // The dump lists earlier backups, which its masters have deleted since. If this fails, Backups repeats it.
       (void)co_await drop_lost_backups(&room_);
       Result<ReplyBody> finished = co_await room_.core.propose(FinishRestore{});
+      ask_for_spares();
       if (finished) log_info("master.restore_settled", "servers={}", room_.core.machine().servers().size());
       if (!finished)
         room_.chunk_log.failed("master.restore_not_settled", finished.error(), "servers={}",
@@ -112,6 +113,17 @@ Task<void> RestoredChunks::run() {
   }
   room_.recovered.notify_all();
   room_.work.notify_all();
+}
+
+// Only now is it known which chunks have no other copy. The acceptance waits for these reports.
+void RestoredChunks::ask_for_spares() {
+  if (room_.restoring()) return;
+  for (auto& [server, held] : unknown_) {
+    LiveServer* live = room_.servers.find(server);
+    if (!std::exchange(held.has_spare, false) || !live || room_.core.machine().counters().lost == 0) continue;
+    live->ask_again = true;
+    live->reported = false;
+  }
 }
 
 Task<Result<void>> RestoredChunks::adopt(ServerId server, uint64_t incarnation,
@@ -154,6 +166,7 @@ void RestoredChunks::Unknown::add(std::vector<ReplicaStatus>& found, uint64_t st
 void RestoredChunks::note_unknown(ServerId server, Unknown found) {
   unknown_[server] = std::move(found);
   totals_.reset();
+  ask_for_spares();  // the report may have begun during the wait
 }
 
 void RestoredChunks::note_changed_snapshot(InodeId file) {

@@ -34,7 +34,8 @@ class RestoredChunks {
     std::vector<ReplicaStatus> chunks;  // at most kUnknownKeptMax; a part stands for its chunk
     uint64_t more = 0;                  // not in `chunks`
     uint64_t stale = 0;
-    InodeId newer;  // a file of which the server has newer data than the copies in use
+    InodeId newer;           // a file of which the server has newer data than the copies in use
+    bool has_spare = false;  // has a replica that counts only after the wait for all servers, and only as a last copy
     void add(std::vector<ReplicaStatus>& found, uint64_t stale_too);
   };
   void note_unknown(ServerId server, Unknown found);
@@ -50,13 +51,14 @@ class RestoredChunks {
     uint64_t chunks = 0, bytes = 0, stale = 0;
   };
   Task<void> run();
+  void ask_for_spares();
   std::vector<ServerId> not_reported() const;
   UnknownTotals unknown_totals() const;
   // Empty unless a running server has newer data than the copies in use.
   std::string newer_data_text() const;
 
   ChunkRoom& room_;
-  std::map<ServerId, Unknown> unknown_;  // from the latest reports, until the recovery is accepted
+  std::map<ServerId, Unknown> unknown_;     // from the latest reports, until the recovery is accepted
   std::set<InodeId> changed_in_snapshots_;  // at most kChangedLoggedMax
   mutable std::optional<UnknownTotals> totals_;
   TaskGroup tasks_;

@@ -141,6 +141,17 @@ TEST_F(RestoredChunksTest, NothingIsUsedWhileTheRecordsNameARemovedServer) {
   EXPECT_EQ(servers_.record(file.chunk).replicas.size(), 2U);
 }
 
+TEST_F(RestoredChunksTest, AnUnsealedReplicaThatIsReportedEarlyBecomesTheLastCopy) {
+  const SimServers::File file = servers_.write("f", true, 1);
+  take_export();
+  servers_[file.servers.front()].chunks.clear();
+  testing::SimServer& other = servers_[file.servers.front() % 3 + 1];
+  other.hold(file.chunk, 1, 2 * kMiB, 9);
+  restore();
+  servers_.run_for(20s);
+  EXPECT_TRUE(servers_.record(file.chunk).is_on(other.id()));
+}
+
 TEST_F(RestoredChunksTest, ANewLeaderAcceptsOnlyAfterTheReports) {
   servers_.write("f");
   take_export();
