@@ -1,5 +1,5 @@
-// KernelRun: names that mounts change locally, with journals. If a mount dies or its session ends, its last changes may be
-// undone.
+// KernelRun: names that mounts change locally, with journals. If a mount dies or its session ends, its last changes may
+// be undone.
 #include <algorithm>
 
 #include "tests/sim/kernel_run.h"

@@ -104,8 +104,7 @@ Task<Result<void>> Unsharing::clone_elsewhere(size_t missing, std::shared_ptr<Co
   if (sources.empty())
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(part.id) + " answers");
   const bool cold = is_too_cold_to_write(part.chunk, sources.size());
-  Result<std::vector<ServerId>> chosen =
-      room_.servers.choose(choose, room_.core.world().random().next_u64());
+  Result<std::vector<ServerId>> chosen = room_.servers.choose(choose, room_.core.world().random().next_u64());
   if (!chosen && cold && only_space_helps(chosen.error(), room_.servers, part.chunk)) co_return no_room_for_copies();
   if (!chosen)
     co_return Error(ErrorCode::kTooFewReplicas,
