@@ -195,6 +195,8 @@ Task<void> FileCalls::move(size_t mount, File* file, size_t directory) {
       scene_.begin(mount, fmt::format("rename file {} from {} to {}", file->number, place_text(from), place_text(to)));
   begin_move(call, *file, to);
   const bool expects_one_user = static_cast<Client&>(scene_.fs(mount)).master.knows_actor();
+  const bool changes_box = box_of(directory) != box_of(directory_of(from));
+  if (changes_box) file->moves[mount] = {.directory = directory, .rules_mark = call.rules_mark};
   const Result<void> done = co_await rename(mount, file, to);
   // A mount learns only with its next renewal that its exports map users in different ways (docs/limits.md).
   for (const Rules* rules : scene_.rules.since(call.rules_mark)) {
@@ -203,9 +205,7 @@ Task<void> FileCalls::move(size_t mount, File* file, size_t directory) {
     uint64_t& since = file->squashed.try_emplace(mount, call.began).first->second;
     if (expects_one_user) since = 0;
   }
-  const bool changes_box = box_of(directory) != box_of(directory_of(from));
-  if (changes_box && scene_.rules.export_varies(call.rules_mark, mount, directory))
-    file->moved_into_change[mount] = directory;
+  if (changes_box) file->moves[mount].has_ended = true;
   scene_.excuse_losses();
   const auto refusals = [&](const Rules& rules) {
     return rules.refusals_of_file_move(mount, directory_of(from), directory);

@@ -99,9 +99,9 @@ void Scene::excuse_losses() {
   for (File& file : files) {
     for (const auto& [mount, since] : file.squashed)
       excuse_loss(file, mount, since);
-    for (const auto& [mount, directory] : std::exchange(file.moved_into_change, {})) {
-      excuse_loss(file, mount, 0);
-      if (rules.export_varies(rules.mark(), mount, directory)) file.moved_into_change[mount] = directory;
+    for (const auto& [mount, move] : std::exchange(file.moves, {})) {
+      if (rules.export_varies(move.rules_mark, mount, move.directory)) excuse_loss(file, mount, 0);
+      if (!move.has_ended || rules.export_varies(rules.mark(), mount, move.directory)) file.moves[mount] = move;
     }
   }
   for (const Danger& danger : dangers_) {
@@ -121,6 +121,7 @@ void Scene::mount_has_died(size_t mount) {
     }
     (void)file.history.excuse(mount, 0);
     file.history.forget_witnesses(mount);
+    file.moves.erase(mount);
   }
   mounts[mount] = {.is_in_trouble = true};
 }

@@ -39,8 +39,12 @@ struct File {
   // The mounts that have moved the file into an export that maps root, each with its Danger::since. They keep their
   // lease, so only the write-back is refused (docs/limits.md).
   std::map<size_t, uint64_t> squashed = {};
-  // Each of these mounts has moved the file into a directory whose export is changing (docs/limits.md).
-  std::map<size_t, size_t> moved_into_change = {};
+  // A mount may lose the data of a file that it moves into a directory whose export is changing (docs/limits.md).
+  struct Move {
+    size_t directory = 0, rules_mark = 0;
+    bool has_ended = false;  // it then counts until that change has ended, too
+  };
+  std::map<size_t, Move> moves = {};  // by mount
 
   Witness witness() const { return {Witness::Kind::kFile, number}; }
   bool has_sure_place() const { return history.possible(kPlace).size() == 1; }
