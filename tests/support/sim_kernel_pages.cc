@@ -9,6 +9,14 @@ namespace cairn {
 
 namespace {
 constexpr uint64_t kWriteMax = 1 << 20;
+
+// Whether a running fallocate() will clear a part of this page, and `data` has more than zeros there.
+bool will_be_cleared(const SimKernel::Inode& inode, uint64_t page, std::string_view data) {
+  const uint64_t at = page * kSimPageBytes;
+  const uint64_t from = std::clamp(inode.zeroing.first, at, at + kSimPageBytes) - at;
+  const uint64_t to = std::clamp(inode.zeroing.second, at, at + kSimPageBytes) - at;
+  return to - from < kSimPageBytes && data.find_first_not_of('\0', from) < to;
+}
 }  // namespace
 
 // ---- page locks
@@ -110,6 +118,7 @@ void SimKernel::read_pages(FilePtr file, uint64_t first, uint64_t last) {
         std::ranges::copy(part, page->data.begin());
         std::fill(page->data.begin() + static_cast<ptrdiff_t>(part.size()), page->data.end(), '\0');
         page->up_to_date = true;
+        if (will_be_cleared(*inode, page->index, part) && settings_.on_known_gap) settings_.on_known_gap(inode->number);
       }
       unlock_page(*inode, *page);
     }

@@ -68,6 +68,7 @@ struct SimKernel::Inode : std::enable_shared_from_this<SimKernel::Inode> {
   std::vector<std::weak_ptr<File>> writers;  // handles that can write back dirty pages
   bool no_write = false;                     // FUSE_NOWRITE: write-backs wait, during a truncation
   uint32_t write_backs = 0;                  // that were sent
+  std::pair<uint64_t, uint64_t> zeroing;     // the range that an answered fallocate() has yet to clear in the pages
   Condition moved;                           // a page was unlocked, or `looked_up` has changed
 };
 

@@ -134,12 +134,16 @@ Task<int> SimKernel::allocate(FilePtr file, uint64_t offset, uint64_t size, int 
   inode->size_unstable = extends;
   const fuse_fallocate_in range{
       .fh = file->handle, .offset = offset, .length = size, .mode = static_cast<uint32_t>(mode)};
-  const Answer answer = co_await ask(FUSE_FALLOCATE, inode->number, bytes_of(range));
+  const auto answered = [&](int error, std::string_view) {
+    if (error == 0 && zeroes) inode->zeroing = {offset, offset + size};
+  };
+  const Answer answer = co_await ask(FUSE_FALLOCATE, inode->number, bytes_of(range), answered);
   if (answer.error == 0 && extends) {
     co_await clear_tail(inode, inode->size, offset + size);
     written(*inode, offset + size);
   }
   if (answer.error == 0 && zeroes) co_await truncate_pages(inode, offset, offset + size);
+  inode->zeroing = {};
   if (answer.error == 0) invalidate_attributes(*inode);
   inode->size_unstable = false;
   co_return answer.error;
