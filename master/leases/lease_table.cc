@@ -389,6 +389,11 @@ std::optional<LeaseTable::Asked> LeaseTable::take_back(SessionId session, InodeI
   return Asked{.session = session, .recall = add_pending(known, 0, kind, inode)};
 }
 
+std::optional<LeaseTable::Asked> LeaseTable::take_back_ignored(SessionId session, InodeId inode) {
+  if (holds(session, inode) || asked_for_all(session, inode)) return std::nullopt;
+  return Asked{.session = session, .recall = add_pending(session_of(session), 0, RecallKind::kContent, inode)};
+}
+
 bool LeaseTable::reader_pending(InodeId inode) const {
   std::optional<SessionId> exclusive = exclusive_holder(inode);
   if (!exclusive) return false;

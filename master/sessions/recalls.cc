@@ -224,13 +224,20 @@ Task<void> Recalls::take_back(std::vector<Holding> holdings, TimePoint deadline)
   }
 }
 
+void Recalls::take_back_ignored(Holding holding) {
+  tasks_.spawn(take_all_back(std::move(holding), std::make_shared<size_t>(1), true));
+}
+
 // Recalls a limited number at a time, because the session must answer each recall within its time.
-Task<void> Recalls::take_all_back(Holding holding, std::shared_ptr<size_t> left) {
+Task<void> Recalls::take_all_back(Holding holding, std::shared_ptr<size_t> left, bool are_ignored) {
   const auto& [session, inodes] = holding;
   for (size_t begin = 0; begin < inodes.size(); begin += kTakenBackAtOnce) {
+    if (are_ignored && !core_.machine().session(session)) break;
     const size_t end = std::min(begin + kTakenBackAtOnce, inodes.size());
     for (size_t i = begin; i < end; ++i) {
-      if (std::optional<LeaseTable::Asked> asked = table_.take_back(session, inodes[i])) tell({*asked});
+      const std::optional<LeaseTable::Asked> asked =
+          are_ignored ? table_.take_back_ignored(session, inodes[i]) : table_.take_back(session, inodes[i]);
+      if (asked) tell({*asked});
     }
     // By then, a session that does not answer has been ended.
     const TimePoint until = core_.world().clock().now() + 2 * session_time();

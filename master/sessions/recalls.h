@@ -90,6 +90,8 @@ class Recalls {
   // Recalls everything that these sessions have of these inodes. Returns when that is done, or at the deadline; then
   // the rest continues in the background.
   Task<void> take_back(std::vector<Holding> holdings, TimePoint deadline);
+  // Starts to recall shared leases that the session has reported, and that this leader has not accepted.
+  void take_back_ignored(Holding holding);
   // Waits until the session has answered its recalls of this inode.
   Task<Result<void>> wait_own(SessionId session, InodeId inode, TimePoint deadline);
   // Sessions from which everything of an inode is being recalled may have dirty pages of mappings. Only the session
@@ -153,7 +155,7 @@ class Recalls {
   Duration session_time() const;
   Task<void> invalidate_when_known(SessionId by, std::vector<InodeId> inodes);
   Task<void> ask_again(InodeId inode);
-  Task<void> take_all_back(Holding holding, std::shared_ptr<size_t> left);
+  Task<void> take_all_back(Holding holding, std::shared_ptr<size_t> left, bool are_ignored = false);
   Task<void> run();
   TimePoint look_after(TimePoint now);
   // The session waits for a page slot, and the session that has the slot does not wait for one itself.

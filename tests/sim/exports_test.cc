@@ -295,6 +295,40 @@ TEST_F(Exports, AFileThatWasInTheTrashDuringAnElectionCanBeWrittenAgain) {
   EXPECT_TRUE(call([](FS& fs) { return fs.sync_mount(kNever); }));
 }
 
+// Found by `cairn_sim --trees --rules`. The reader's ignored lease conflicted with the writer's.
+TEST_F(Exports, TheReaderOfARestoredFileKeepsItsSessionThroughTwoElections) {
+  SimCluster cluster(72, {.mounts = 2});
+  ASSERT_TRUE(cluster.start());
+  auto tree = std::make_shared<Tree>();
+  ASSERT_TRUE(cluster.run<Result<void>>(0, [&](FileSystem&) { return make_tree(cluster.mount_node(0), tree); }));
+  const auto change = [&](const MetaOp& op) {
+    return cluster.run<Result<MutationReply>>(0, [&](FS& fs) { return change_trees(fs, tree->mine, op); }).value();
+  };
+  const auto call = [&](const std::function<Task<Result<void>>(FS&)>& task) { return cluster.run(0, task).value(); };
+  const auto elect = [&] {
+    cluster.master().crash(Crash::kProcess);
+    cluster.start_master();
+    cluster.simulator().run_for(4s);
+  };
+  ASSERT_TRUE(change(SetTreeOp{.trash_ms = 600'000}));
+  set(cluster, "/mine");
+  set(cluster, "/", true);
+  const auto mkdir = [&](FS& fs) { return fs.make_directory(tree->mine, "d", 0755, {}); };
+  const InodeId directory = cluster.run<Result<Entry>>(0, mkdir).value()->attributes.inode;
+  const auto create = [&](FS& fs) { return fs.make_node(directory, "f", FileType::kRegular, 0644, 0, {}); };
+  const InodeId file = cluster.run<Result<Entry>>(0, create).value()->attributes.inode;
+  ASSERT_TRUE(cluster.run<Result<Entry>>(1, [&](FS& fs) { return fs.lookup(directory, "f"); }).value());
+  ASSERT_TRUE(call([&](FS& fs) { return fs.unlink(directory, "f"); }));
+  ASSERT_TRUE(call([&](FS& fs) { return fs.remove_directory(tree->mine, "d"); }));
+  const std::array sessions{cluster.file_system(0)->session(), cluster.file_system(1)->session()};
+  elect();
+  ASSERT_TRUE(change(RestoreTrashOp{.inode = file, .new_parent = tree->mine, .new_name = "f"}));
+  ASSERT_TRUE(call([&](FS& fs) { return overwrite(fs, file, "x"); }));
+  elect();
+  for (const size_t mount : {0, 1})
+    EXPECT_EQ(cluster.file_system(mount)->session(), sessions[mount]);
+}
+
 // Found by `cairn_sim --trees --rules`. The writer kept its lease, because the move had compared the earlier exports.
 TEST_F(Exports, AWaitingMoveObeysAnExportThatIsAddedMeanwhile) {
   SimCluster cluster(68, {.mounts = 3});
