@@ -39,7 +39,7 @@ MAY_INCLUDE = {
     "master/consensus": ["common/base", "common/runtime", "common/kv", "common/proto", "common/rpc", "master/proto"],
     "master/core": ["common/*", "master/proto", "master/namespace", "master/consensus"],
     "master/chunks": ["common/*", "master/namespace", "master/leases", "master/placement", "master/consensus",
-                      "master/core", "master/survival", "master/nearness"],
+                      "master/core", "master/survival", "master/nearness", "master/redundancy"],
     "master/access": ["common/*", "master/namespace", "master/leases", "master/consensus", "master/core"],
     "master/sessions": ["common/*", "master/namespace", "master/leases", "master/consensus", "master/core",
                         "master/activity", "master/nearness"],
