@@ -26,7 +26,8 @@ bool takes_away(const Recall& recall) {
 
 // Such a file may lie in no export, so that a new leader ignores its lease. It can still return from the trash.
 bool is_removed_and_idle(const Inode& inode) {
-  if (!inode.attributes.inode || inode.attributes.nlink > 0 || inode.in_journal) return false;
+  const bool is_known = inode.attributes.change != 0;  // a lease can arrive before the attributes
+  if (!is_known || inode.attributes.nlink > 0 || inode.in_journal) return false;
   return inode.uses == 0 && !inode.has_handles() && (!inode.writer() || inode.writer()->idle());
 }
 }  // namespace
