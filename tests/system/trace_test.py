@@ -111,7 +111,9 @@ def users_see_only_their_own_calls(cluster):
     with program(cluster, "bobs", "echo x > f; sync f", f"{mnt}/secret", BOB):
         # On a busy machine, root's mkdir and the calls of `cairn trace` itself are slow, too.
         wait_for("a slow call of Bob", lambda: any(call["program"] in ("bobs", "sync") and "secret" in call["path"] for call in past(mnt)))
-        assert {call["program"] for call in past(mnt, uid=ALICE)} <= {"cairn"} and past(mnt, uid=BOB)
+        bobs = wait_for("a slow call that Bob sees", lambda: past(mnt, uid=BOB))
+        alices = past(mnt, uid=ALICE)
+        assert not {call["user"] for call in alices} & {"root", *(call["user"] for call in bobs)}, (alices, bobs)
         assert "calls of other users" in cairn("trace", mnt, "--past", uid=ALICE) and "other users" not in cairn("trace", mnt, "--past")
         text = cairn("trace", mnt, "--", "sh", "-c", f"sleep 0.2; ls {mnt}/mine; true", uid=ALICE)
         assert f"{mnt}/mine = ENOENT" in text and "secret" not in text, text
