@@ -167,6 +167,33 @@ TEST_F(LateAnswers, NoAnswerExtendsAnOpenFile) {
   EXPECT_EQ(8U, ours->inode->size);
 }
 
+// Found on Linux 6.18 by coherence_random_test. After a short READ, a lookup must bring a new size. The kernel then
+// waits for a READ of the last page, to clear it. Meanwhile, a call extends the file.
+TEST_F(LateAnswers, ALookupClearsNothingOfAFileThatGrowsMeanwhile) {
+  start({settings(), settings()});
+  for (int i = 0; i < 24; ++i) {
+    const std::string path = "/x" + std::to_string(i);
+    const SimKernel::FilePtr theirs = open(1, path);
+    write(1, theirs, 0, "aaaa");
+    const SimKernel::FilePtr ours = open(0, path, O_RDWR);
+    ASSERT_EQ("aaaa", read(0, ours));
+    ASSERT_EQ(0, run(1, kernel(1).ftruncate(theirs, 2)));
+    ASSERT_EQ("aa", read(0, ours, 0, 4));
+    write(1, theirs, 2, "b");
+    ASSERT_EQ(0, run(1, kernel(1).fsync(theirs)));
+    cluster_->simulator().run_for(1s);  // the name expires
+    write(1, theirs, 3, std::string(kSimPageBytes, 'c'));
+    const auto loaded = begin(0, kernel(0).load(ours, 0, 2));
+    const auto found = begin(0, kernel(0).hold(path));
+    cluster_->simulator().run_for(i / 3 * 100us);
+    if (i % 3 == 0) ASSERT_EQ(0, run(0, kernel(0).fstat(ours)).error);
+    if (i % 3 == 1) ASSERT_EQ(0, run(0, kernel(0).allocate(ours, 0, 2 * kSimPageBytes)));
+    if (i % 3 == 2) write(0, ours, 2 * kSimPageBytes, "d");
+    ASSERT_TRUE(has_returned(loaded) && has_returned(found));
+    EXPECT_EQ("aabc", read(0, ours, 0, 4)) << i;
+  }
+}
+
 TEST_F(LateAnswers, AMappingHasTheSizeThatFstatHasReturnedDuringALocalWrite) {
   start_with_late_answers(3);
   const SimKernel::FilePtr log = open(0, "/x"), mapped = open(0, "/x", O_RDONLY);

@@ -98,6 +98,12 @@ std::optional<ErrorCode> KernelInode::lookup_error() const {
   return failed ? std::optional(directory_->lookup_error) : std::nullopt;
 }
 
+void KernelInode::will_grow_to(uint64_t size, bool queued_reads) {
+  const ByteRange page = all_.pages_.page_of(size_.last().value_or(0));
+  if (traffic().read_or_written_back(page) || (queued_reads && traffic().partial_pages(page, kNever).empty()))
+    report(&KernelSize::grows_during_read, size, all_.pages_);
+}
+
 std::optional<LateAnswer> KernelInode::late_before(uint64_t size) const {
   return size_.late_before(size, mapping_handles_ > 0, all_.clock_.now());
 }

@@ -87,6 +87,9 @@ class KernelInode {
     (size_.*event)(arguments...);
     if (before != std::pair(size_.last(), size_.has_hidden_tail())) keep();
   }
+  // Call it before a notice or an answer extends the file, and then drop the page of KernelSize::cleared_end().
+  // `queued_reads`: also expect a READ that the mount has not received yet.
+  void will_grow_to(uint64_t size, bool queued_reads = false);
   std::optional<LateAnswer> late_before(uint64_t size) const;
   bool take_o_direct_failure(TimePoint now) { return size_.take_o_direct_failure(now); }
 

@@ -70,6 +70,10 @@ void KernelSize::tail_cleared(uint64_t end) {
   if (min_ < std::min(end, read_end_)) cleared_end_ = read_end_;
 }
 
+void KernelSize::grows_during_read(uint64_t size, const KernelPages& pages) {
+  if (last_ && *last_ < size && min_ < max_ && *last_ % pages.page_bytes != 0) cleared_end_ = *last_;
+}
+
 void KernelSize::o_direct_write_ended(TimePoint began, bool failed, TimePoint now) {
   has_o_direct_ = true;
   if (failed) o_direct_failed_ = now;

@@ -63,6 +63,9 @@ class KernelSize {
   void applied(LateAnswer answer) { late_ = late_ == answer ? LateAnswer() : late_; }
   // The kernel clears its last page from its size on, if that is below `end`.
   void tail_cleared(uint64_t end);
+  // The size is about to grow, while a READ may hold the last page. If an answer has brought a new size, the kernel
+  // waits for that READ, and then clears the page from that size on.
+  void grows_during_read(uint64_t size, const KernelPages& pages);
   void cleared_page_dropped(uint64_t end) { cleared_end_ = cleared_end_ == end ? 0 : cleared_end_; }
   void pages_dropped() { read_end_ = 0; }
   void forgotten() { extending_ = std::exchange(*this, {}).extending_; }  // a notice is still under way

@@ -30,7 +30,6 @@ Task<void> PageRecalls::read_may_begin(InodeRef inode, ByteRange range) {
 }
 
 Task<void> PageRecalls::drop_range(InodeRef inode, ByteRange range) {
-  if (!inode->may_have_pages()) co_return;
   Notifications::CallPtr call = notifications_.send(pages_of(*inode, range));
   std::optional<int> answer = co_await notifications_.answer_within(call, notifications_.options().long_patience);
   if (!answer) notifications_.leave(call);

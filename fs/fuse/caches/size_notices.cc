@@ -13,7 +13,7 @@ Task<bool> SizeNotices::extend(InodeRef inode, uint64_t size) {
   const ByteRange added{inode->size().min(), kFileEnd};
   inode->report(&KernelSize::set, size);
   // The size may include an unanswered write, in whose place the kernel's last page still has zeros.
-  if (inode->traffic().written_directly()) co_await pages_.drop_range(inode, added);
+  if (inode->traffic().written_directly() && inode->may_have_pages()) co_await pages_.drop_range(inode, added);
   co_await send(inode, size);
   inode->report(&KernelSize::set_extending, false);
   --under_way_;

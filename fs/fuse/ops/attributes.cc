@@ -71,12 +71,14 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
     const bool may_lack_size = kernel.may_end_before(size) || kernel.is_being_written_to(size, reply.caller());
     const bool needs_notice = end > 0 && may_lack_size && mount.answers.grows_by_notices(*known, view->attributes);
     end = std::min(end, size);
+    const bool extends = needs_notice || (needs_end && end > 0 && kernel.may_end_before(end));
+    if (extends) known->will_grow_to(size, drops == 0);
     if (kernel.cleared_end() != 0 && drops++ < kDropsMax) {
       co_await drop_cleared_page(mount, known);  // a larger size would reveal its zeros
     } else if (late && size != late->size) {
       co_await mount.notifier.wait_until_applied(known, *late);
       ++waits;
-    } else if (needs_notice || (needs_end && end > 0 && kernel.may_end_before(end))) {
+    } else if (extends) {
       const bool extended = co_await mount.notifier.sizes().extend(known, size);
       if (extended && needs_notice && !kernel.may_end_before(size)) {
         // The caller must not see a larger size than the kernel has. Without a timeout, the kernel learns nothing new.

@@ -200,6 +200,7 @@ Task<void> prepare_extension(Mount& mount, InodeRef inode, uint64_t end) {
   const ByteRange added{inode->size().min(), end};
   if (added.begin >= end) co_return;
   inode->report(&KernelSize::tail_cleared, end);
+  inode->will_grow_to(end);
   // The kernel would clear its last page after the answer, when a program may have read it again. With the right size,
   // it clears nothing.
   bool needs_size =
@@ -380,7 +381,10 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   inode->attributes_change();
   // Kernels before 6.6 keep their pages as they were.
   if (direct && inode->may_have_pages()) co_await mount.notifier.drop_range(inode, {at, at + size});
-  if (!mapped) co_await drop_cleared_page(mount, inode);
+  if (!mapped) {
+    inode->will_grow_to(range.end);
+    co_await drop_cleared_page(mount, inode);
+  }
   co_await drop_pages_behind(mount, inode, &write);
   if (written) {
     inode->report(&KernelSize::written, range.end, reply.caller());

@@ -66,6 +66,16 @@ TEST_F(KernelSizeTest, AnAnswerWithAnotherSizeMayClearWhatALaterReadBrings) {
   EXPECT_EQ(size_.cleared_end(), 0U);
 }
 
+TEST_F(KernelSizeTest, GrowthWaitsForAReadOnlyAfterAnAnswerWithAnotherSize) {
+  size_.grows_during_read(5000, kPages);
+  EXPECT_EQ(size_.cleared_end(), 0U);
+  size_.told(150, kPages);
+  size_.grows_during_read(150, kPages);
+  EXPECT_EQ(size_.cleared_end(), 0U);
+  size_.grows_during_read(5000, kPages);
+  EXPECT_EQ(size_.cleared_end(), 150U);
+}
+
 TEST_F(KernelSizeTest, OnlyTheWritingThreadKnowsThatItsCallHasEnded) {
   size_.written(200, 7);
   EXPECT_FALSE(size_.is_being_written_to(200, 7));
