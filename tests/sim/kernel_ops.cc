@@ -430,7 +430,14 @@ Task<void> KernelRun::do_read(Worker& worker) {
   // the same moment (docs/limits.md, "Known gaps").
   bool whole_pages = !ends || (offset + data.value.size()) % kSimPageBytes == 0;
   bool zeros = whole_pages && data.value.find_last_not_of('\0') + 1 <= data.value.size() - kCellBytes;
-  if (!mapped && !asked_in_vain && !zeros && !data.value.empty())
+  // A store that has raced with the truncation may have replaced these zeros.
+  const uint64_t last = (offset + data.value.size()) / kCellBytes - 1;
+  const bool stored = whole_pages && std::ranges::any_of(history->stores, [&](const auto& item) {
+                        const FileHistory::Store& store = item.second;
+                        return store.way == FileHistory::Way::kMapped && store.mount == worker.mount &&
+                               store.first <= last && last < store.first + store.count;
+                      });
+  if (!mapped && !asked_in_vain && !zeros && !stored && !data.value.empty())
     seen_end(call, *history, offset + data.value.size(), ends);
   seen_bytes(call, *history, offset, data.value);
 }

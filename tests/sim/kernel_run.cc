@@ -149,11 +149,14 @@ bool KernelRun::work_left() const {
   return std::ranges::any_of(workers_, [](const Worker& worker) { return worker.left > 0 || worker.running; });
 }
 
-// Only a mount that was silent for long may lose its session.
+// Only a mount that was silent for long may lose its session. A short silence suffices if it prolongs a truncation that
+// holds back dirty pages, because no recall is answered meanwhile (docs/limits.md, "Mappings").
 void KernelRun::watch_session(size_t mount) {
   Mounted& mounted = mounted_[mount];
   const FileSystem* fs = cluster_.file_system(mount);
   if (!mounted.process || !fs) return;
+  const Duration held = kernel(mount)->held_back_for();
+  if (!mounted.ill && held > kShort + kReconnect && now() - held < mounted.silent_until) ill_until(mount, 0s);
   const SessionId before = std::exchange(mounted.session, fs->session());
   if (before && before != mounted.session && !mounted.ill)
     fail(fmt::format("mount{} has lost its session, although it was healthy", mount));

@@ -86,12 +86,16 @@ Task<void> KernelRun::do_store(Worker& worker) {
     change(call, history->cell(cell), write);
   may_touch(call, *history);
   SimKernel& vfs = *kernel(worker.mount);
+  const uint64_t put_away = SimKernel::put_away(file);
   const int stored =
       co_await vfs.store(file, cells.offset(), cells_of(write, cells.offset(), cells.bytes()), asks_size);
   int error = stored == EFAULT ? 0 : stored;
   const auto is_shorter = [&](uint64_t size) { return size < cells.end() * kCellBytes; };
-  // If the kernel may have an old mode, or is truncating the file, fstat may not update the size (docs/limits.md).
-  const bool knows_size = asks_size && !history->mode_changed && !history->truncating.contains(worker.mount);
+  // If the kernel may have an old mode, or is truncating the file, fstat may not update the size (docs/limits.md). Nor
+  // may it after a truncation that has undone growth, because the mount then relies on an answer.
+  const bool truncates = history->truncating.contains(worker.mount) ||
+                         (SimKernel::has_undone_growth(file) && SimKernel::put_away(file) != put_away);
+  const bool knows_size = asks_size && !history->mode_changed && !truncates;
   if (stored == EFAULT && knows_size && !history->lost && !call->may_be_old &&
       !history->size.may_be(size_since(*call), now(), is_shorter))
     fail(fmt::format("call {} ({}) gets SIGBUS;{}", call->number, call->what, history->size.describe()));

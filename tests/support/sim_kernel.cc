@@ -343,6 +343,8 @@ Task<int> SimKernel::invalidate_inode(uint64_t number, int64_t offset, int64_t s
 Task<int> SimKernel::store_nothing(uint64_t number, uint64_t end) {
   InodePtr inode = find(number);
   if (!inode) co_return -ENOENT;
+  inode->grown_to = std::max(inode->grown_to, end);
+  inode->growth_undone = false;
   if (end > inode->size) {
     inode->version = ++version_;
     inode->size = end;
@@ -372,6 +374,11 @@ Task<int> SimKernel::invalidate_entry(uint64_t parent, std::string name, bool ex
 uint64_t SimKernel::put_away(const FilePtr& file) {
   return file->inode->put_away;
 }
+
+bool SimKernel::has_undone_growth(const FilePtr& file) {
+  return file->inode->growth_undone;
+}
+
 uint64_t SimKernel::inode_of(const FilePtr& file) {
   return file->inode->number;
 }

@@ -147,6 +147,8 @@ class SimKernel final : public KernelDevice {
   Task<int> store(FilePtr file, uint64_t offset, std::string data, bool asks_size = true);
   // The number of pages whose write-back has waited for a truncation.
   uint64_t held_back() const { return held_back_; }
+  // The longest such wait that has not ended yet.
+  Duration held_back_for() const;
   // Mounts another filesystem on a directory. Paths still lead to the directory below it.
   Task<int> mount_on(std::string path);
   // The paths of the filesystems that the kernel has unmounted, because it dropped a name above them.
@@ -194,6 +196,8 @@ class SimKernel final : public KernelDevice {
   static uint64_t handle_of(const FilePtr& file);  // unique in this kernel; not the number that the mount uses
   // Number of replies whose attributes were ignored, because the inode was invalidated or changed in the meantime.
   static uint64_t put_away(const FilePtr& file);
+  // Whether the kernel has applied a truncation after a newer, larger size, and has not taken another size since.
+  static bool has_undone_growth(const FilePtr& file);
   static bool is_direct(const FilePtr& file);  // reads and writes bypass the pages
   static int flags_of(const FilePtr& file);    // O_*
   static bool writable(const FilePtr& file);
@@ -337,6 +341,7 @@ class SimKernel final : public KernelDevice {
   std::string hangs_;
   uint64_t answers_ = 0;
   uint64_t held_back_ = 0;
+  std::multiset<TimePoint> held_back_since_;
   uint64_t version_ = 1;  // of attributes
   uint64_t evictions_ = 0;
   std::vector<std::string> unmounted_;

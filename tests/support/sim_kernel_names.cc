@@ -47,6 +47,7 @@ Task<void> SimKernel::change_attributes(InodePtr inode, fuse_attr attributes, Ti
     co_return;
   }
   set_attributes(*inode, attributes, until);
+  inode->growth_undone = false;
   uint64_t before = std::exchange(inode->size, attributes.size);
   if (!inode->directory() && before != attributes.size) co_await truncate_pages(inode, attributes.size);
 }
@@ -315,7 +316,10 @@ Task<Sys<SimKernel::FilePtr>> SimKernel::open_inode(InodePtr inode, int flags) {
   if (truncates && (flags & O_ACCMODE) == O_RDONLY) co_return Sys<FilePtr>{.error = EINVAL};
   if (inode->directory()) co_return Sys<FilePtr>{.error = EISDIR};
   ++inode->opens;
-  Answer answer = co_await ask(FUSE_OPEN, inode->number, bytes_of(fuse_open_in{.flags = asked}));
+  const auto answered = [&](int, std::string_view) {
+    if (truncates) inode->grown_to = 0;
+  };
+  Answer answer = co_await ask(FUSE_OPEN, inode->number, bytes_of(fuse_open_in{.flags = asked}), answered);
   if (answer.error != 0) {
     --inode->opens;
     co_return Sys<FilePtr>{.error = answer.error};

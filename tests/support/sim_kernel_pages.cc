@@ -235,6 +235,7 @@ Task<SimKernel::Answer> SimKernel::send_write(FilePtr file, uint64_t offset, std
 void SimKernel::written(Inode& inode, uint64_t end) {
   inode.version = ++version_;
   inode.size = std::max(inode.size, end);
+  inode.grown_to = std::max(inode.grown_to, end);
   inode.size_unstable = false;
   invalidate_attributes(inode);
 }
@@ -358,8 +359,10 @@ Task<int> SimKernel::write_back(InodePtr inode, PagePtr page) {
   page->write_back = true;
   ++file->write_backs;
   if (inode->no_write) ++held_back_;
+  const auto since = held_back_since_.insert(world_.clock().now());
   while (inode->no_write)
     co_await inode->moved.wait();
+  held_back_since_.erase(since);
   Answer answer;
   if (at < inode->size) {
     ++inode->write_backs;
@@ -372,6 +375,10 @@ Task<int> SimKernel::write_back(InodePtr inode, PagePtr page) {
   --file->write_backs;
   inode->moved.notify_all();
   co_return answer.error;
+}
+
+Duration SimKernel::held_back_for() const {
+  return held_back_since_.empty() ? Duration::zero() : world_.clock().now() - *held_back_since_.begin();
 }
 
 Task<int> SimKernel::write_back_all(InodePtr inode, uint64_t first, uint64_t last) {

@@ -53,6 +53,8 @@ struct SimKernel::Inode : std::enable_shared_from_this<SimKernel::Inode> {
   uint64_t put_away = 0;  // replies with attributes that arrived too late
   uint64_t size = 0;
   bool size_unstable = false;             // a change of it is in progress
+  uint64_t grown_to = 0;                  // by notices and writes, since the last answer to a truncation
+  bool growth_undone = false;             // by that truncation; until the kernel takes another size from the mount
   std::shared_ptr<RwLock> lock;           // shared with its holders
   std::shared_ptr<RwLock> one_at_a_time;  // for directories without parallel_dirops; also shared with its holders
   // Directories only.

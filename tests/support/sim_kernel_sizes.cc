@@ -27,20 +27,25 @@ Task<int> SimKernel::set_inode(InodePtr inode, fuse_setattr_in what, uint32_t lo
 
 // fuse_do_setattr(). A truncation waits for the write-backs that were sent, and holds new ones back until its answer.
 Task<int> SimKernel::set_locked(InodePtr inode, fuse_setattr_in what, uint32_t look) {
-  if ((what.valid & FATTR_SIZE) != 0) {
+  const bool truncates = (what.valid & FATTR_SIZE) != 0;
+  if (truncates) {
     inode->no_write = true;
     while (inode->write_backs > 0)
       co_await inode->moved.wait();
     inode->size_unstable = true;
   }
   const uint64_t version = version_;
-  const Answer answer = co_await ask(FUSE_SETATTR, inode->number, bytes_of(what), {}, caller_of(look));
+  const auto answered = [&](int, std::string_view) {
+    if (truncates) inode->grown_to = 0;
+  };
+  const Answer answer = co_await ask(FUSE_SETATTR, inode->number, bytes_of(what), answered, caller_of(look));
   if (std::exchange(inode->no_write, false)) inode->moved.notify_all();
   if (answer.error == 0) {
     const auto out = answer.as<fuse_attr_out>();
     const bool is_old = settings_.checks_setattr && inode->version > version;
     set_attributes(*inode, out.attr, is_old ? TimePoint() : until(out.attr_valid, out.attr_valid_nsec));
     const uint64_t before = std::exchange(inode->size, out.attr.size);
+    inode->growth_undone = truncates && inode->grown_to > inode->size;
     if (!inode->directory() && before != out.attr.size) {
       if (before < out.attr.size && has_dirty_tail(*inode, before) && settings_.clears_tail && settings_.on_known_gap)
         settings_.on_known_gap(inode->number);
@@ -114,6 +119,7 @@ Task<int> SimKernel::truncate_in_open(FilePtr file) {
   const bool hides_growth = inode->size != 0 && world_.clock().now() < inode->attributes_until;
   if (hides_growth && settings_.on_known_gap) settings_.on_known_gap(inode->number);
   inode->size = 0;
+  inode->growth_undone = inode->grown_to > 0;
   co_await truncate_pages(inode, 0);
   co_return 0;
 }
