@@ -184,20 +184,20 @@ class Oracle:
         for cell, value in enumerate(read.values, read.first):
             if value not in (possible := self.possible_values(read, cell)):
                 wrong[cell] = possible
-        gaps = {cell: read.values[cell - read.first] in (0, TORN) and self.gap_of_zeros(read, cell) for cell in wrong}
+        gaps = {cell: self.gap_of_cell(read, cell, read.values[cell - read.first]) for cell in wrong}
         for gap in set(gaps.values()):
             cells = [cell for cell in wrong if gaps[cell] == gap]
             value = read.values[cells[0] - read.first]
             self.accept(gap, f"cells {cells} are wrong; the first has {value} instead of {wrong[cells[0]] or 'nothing'}", read, cells)
         return not wrong
 
-    def possible_values(self, read, cell):
+    def possible_values(self, read, cell, unseen=()):
         changes = self.changes[cell]
         cuts = [cut for cut in self.kinds["truncate"] if cut.size <= cell]
         extensions = [call for call in self.growth if call.kind != "append" and self.floors.get(call, math.inf) <= cell < call.size]
-        optional = [change for change in changes if change in self.optional]
+        optional = [change for change in changes if change in self.optional or change in unseen]
         values = set()
-        for change in current([change for change in changes if change not in self.optional] + cuts, read, optional + extensions):
+        for change in current([change for change in changes if change not in optional] + cuts, read, optional + extensions):
             if change in changes:
                 values.add(changes[change])
                 if change.kind != "append" and seen_from(change, read) > read.begin:
@@ -238,6 +238,21 @@ class Oracle:
         sizes = self.on_mount(read, "stat", "seek", "read", "open", "truncate", "chmod", "utime", "link", "unlink")
         return any(size.worker != fill.worker and overlap(size, fill) and overlap(size, append)
                    for append in appends for fill in fills for size in sizes)
+
+    def may_be_unseen(self, store, read):
+        """Whether only munmap has synced the store, during another mount's change that has not returned before the read."""
+        syncs = [sync for sync in self.kinds["sync"] if sync.mount == store.mount and store.synced <= sync.end < read.begin]
+        if store.mount == read.mount or not syncs or any(sync.how != "munmap" and sync.begin > store.end for sync in syncs):
+            return False
+        write_backs = [sync for sync in self.kinds["sync"] if any(other.synced == sync.end for other in self.kinds["store"])]
+        return any(change.mount != store.mount and change.begin < store.synced and read.begin < change.end
+                   for change in (*self.of("write", "append", "allocate", "truncate", "refused"), *write_backs))
+
+    def gap_of_cell(self, read, cell, value):
+        unseen = [store for store in self.changes[cell] if store.kind == "store" and self.may_be_unseen(store, read)]
+        if unseen and value in self.possible_values(read, cell, unseen):
+            return "old bytes after a munmap during another mount's change"
+        return self.gap_of_zeros(read, cell) if value in (0, TORN) else None
 
     def gap_of_small_size(self, call):
         if call.kind == "read" and any(overlap(call, other) for other in self.on_mount(call, "link", "chmod", "utime")):

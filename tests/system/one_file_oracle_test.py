@@ -34,6 +34,18 @@ class OneFile(unittest.TestCase):
         store = call(0, "store", 1, 2, first=9, values=(7,), synced=5)
         self.check([store], call(1, "read", 3, 4, first=9, values=(INITIAL,)), {"mount": 0}, {"begin": 6, "end": 7})
 
+    def test_only_munmap_during_a_change_may_leave_a_store_unseen(self):
+        def history(how, change_ends):
+            return [call(0, "store", 1, 2, first=9, values=(7,), synced=5), call(0, "sync", 4, 5, how=how),
+                    call(1, "write", 3, change_ends, first=20, values=(8,))]
+
+        oracle = Oracle([*history("munmap", 8), call(1, "read", 6, 7, first=9, values=(INITIAL,))])
+        oracle.check()
+        self.assertEqual(1, oracle.gaps.total())
+        self.check(history("munmap", 8), call(1, "read", 6, 7, first=9, values=(7,)), {"values": (0,)})
+        for earlier in history("msync", 8), history("munmap", 5.5):
+            self.check(earlier, call(1, "read", 6, 7, first=9, values=(7,)), {"values": (INITIAL,)})
+
     def test_appends_are_whole_and_in_order(self):
         appends = [call(0, "append", 1, 2, values=(7, 8)), call(1, "append", 3, 4, values=(9,))]
         self.check(appends, call(2, "read", 5, 6, first=LOG, values=(7, 8, 9), size=LOG + 3),
