@@ -72,7 +72,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
     const bool needs_notice = end > 0 && may_lack_size && mount.answers.grows_by_notices(*known, view->attributes);
     end = std::min(end, size);
     const bool extends = needs_notice || (needs_end && end > 0 && kernel.may_end_before(end));
-    if (extends) known->will_grow_to(size, drops == 0);
+    known->will_grow_to(size, extends && drops == 0);
     if (kernel.cleared_end() != 0 && drops++ < kDropsMax) {
       co_await drop_cleared_page(mount, known);  // a larger size would reveal its zeros
     } else if (late && size != late->size) {
