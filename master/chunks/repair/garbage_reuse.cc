@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "common/base/part_id.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/lost_since_dump.h"
 
 namespace cairn {
 
@@ -21,6 +22,12 @@ bool is_needed(const ChunkRecord& chunk, ChunkId id, const std::vector<ServerId>
   const ReplicaRecord& recorded = chunk.pieces().at(part_number(id));
   return recorded.state != ReplicaState::kCurrent || !is_present(recorded.server);
 }
+
+// A record from a recovery of the metadata may lack later writes under its version. A copy with them would differ from
+// the other copies, so it counts only if there are none.
+bool may_lag(const ChunkRecord& chunk, uint64_t version_floor) {
+  return chunk.version < version_floor && !chunk.is_coded() && !has_any_copy(chunk);
+}
 }  // namespace
 
 // The version does not identify a copy's data, because writers may have continued under it after the copy left the
@@ -29,6 +36,7 @@ Result<GarbageReuse::Page> GarbageReuse::read(const Machine& machine, ServerId s
                                               const std::vector<ServerId>& present) {
   const Result<std::vector<GarbageEntry>> entries = machine.garbage_on(server, after, kListedAtOnce);
   if (!entries) return entries.error();
+  const uint64_t floor = machine.cluster().version_floor;
   Page page;
   for (const GarbageEntry& entry : *entries) {
     const Result<ChunkRecord> chunk = machine.chunk_uncached(whole_of(entry.chunk));
@@ -37,8 +45,9 @@ Result<GarbageReuse::Page> GarbageReuse::read(const Machine& machine, ServerId s
     if (entry.version < chunk->version || !can_reuse(*chunk, entry.chunk, server)) continue;
     const uint64_t sequence = stored_sequence(*chunk);
     const uint64_t newest = chunk->pending && !chunk->is_coded() ? chunk->pending->version : chunk->version;
+    const bool open = chunk->state == ChunkState::kOpen;
     if (sequence != 0 && is_needed(*chunk, entry.chunk, present))
-      page.wanted.push_back({entry.chunk, chunk->version, sequence, chunk->state == ChunkState::kOpen, newest});
+      page.wanted.push_back({entry.chunk, chunk->version, sequence, open, open || may_lag(*chunk, floor), newest});
   }
   if (entries->size() == kListedAtOnce) page.last = entries->back().chunk;
   return page;
@@ -109,7 +118,7 @@ Task<Result<void>> GarbageReuse::reuse(ServerId server, std::vector<Wanted> want
   for (const ReplicaStatus& status : there->chunks) {
     const auto one = std::ranges::find(wanted, status.chunk, &Wanted::id);
     if (one == wanted.end() || !status.complete || !one->accepts(status.version)) continue;
-    if (status.synced_sequence >= one->sequence && (one->open || status.sequence <= one->sequence))
+    if (status.synced_sequence >= one->sequence && (one->may_be_ahead || status.sequence <= one->sequence))
       command.chunks.push_back({one->id, one->version, one->sequence});
   }
   const size_t count = command.chunks.size();

@@ -24,8 +24,9 @@ class GarbageReuse {
   struct Wanted {
     ChunkId id;
     uint64_t version = 0, sequence = 0;
-    bool open = false;    // the copy may then have later writes than `sequence`
-    uint64_t newest = 0;  // it may have the version of an unfinished bump, under which nothing was written
+    bool open = false;
+    bool may_be_ahead = false;  // the copy may have later writes than `sequence`
+    uint64_t newest = 0;        // it may have the version of an unfinished bump, under which nothing was written
 
     bool accepts(uint64_t stored_version) const { return stored_version >= version && stored_version <= newest; }
   };
