@@ -100,11 +100,26 @@ Task<void> Raises::order_copy_one(CopyChunkRequest request, ServerId target, std
     if (reply.failed_with(ErrorCode::kCorrupt)) co_await doubt_source(chunk, source);
     if (reply.failed_with(ErrorCode::kNoSpace)) found_full(chunk, target, version);
     if (reply.failed_with(ErrorCode::kMissingWrites)) co_await check_refusing_replica(&room_, chunk);
+    if (reply.failed_with(ErrorCode::kOldVersion) && round->patient) co_await overtake(chunk, version, target);
     room_.chunk_log.failed("master.copy_failed", reply.error(), "chunk={} version={} source={} target={}", chunk,
                            version, source, target);
   }
   std::erase(round->waiting, target);
   round->changed.notify_all();
+}
+
+// No copy can overwrite a newer replica, and that replica is kept while the chunk lacks min_copies. So repair would
+// never end. After the acceptance, the chunk therefore gets a version above all those of the earlier masters.
+Task<void> Raises::overtake(ChunkId chunk, uint64_t version, ServerId target) {
+  const Machine& machine = room_.core.machine();
+  if (version >= machine.cluster().version_floor || machine.restore()) co_return;
+  const StatChunksRequest question{.chunks = {chunk}};
+  const Result<StatChunksReply> there = co_await room_.order(target, question);
+  if (!there || there->chunks.empty() || there->chunks.front().version <= version) co_return;
+  const ChunkLock lock = co_await room_.lock(chunk);
+  const Result<ChunkRecord> found = co_await room_.record(chunk);
+  if (!found || found->version != version || found->state != ChunkState::kSealed) co_return;
+  (void)co_await raise(chunk, SessionId{});  // after a failure, the next copy leads here again
 }
 
 // Never marks the last copy: what can be read of it is better than nothing.

@@ -63,7 +63,8 @@ class Raises {
   Task<Result<OpenChunkReply>> open_reply(ChunkId chunk, SessionId session, Raised raised);
   // Makes each of `targets` equal to the source at that version, and returns those that succeeded. The source must have
   // the writes up to `sequence`. `pace`: bytes per second; 0: no limit.
-  // `patient`: wait for as long as a copy advances. Not in a version bump, for which clients wait.
+  // `patient`: wait for as long as a copy advances. Not in a version bump, for which clients wait. The caller
+  // must not hold the chunk's lock then.
   Task<std::vector<Answer>> order_copies(ChunkId chunk, uint64_t version, uint64_t sequence, ServerId source,
                                          std::vector<ServerId> targets, bool seal, uint64_t pace = 0,
                                          bool patient = false);
@@ -85,6 +86,8 @@ class Raises {
   Task<std::vector<Answer>> order_raise(ChunkId chunk, uint64_t from, uint64_t to, std::vector<ServerId> servers,
                                         size_t enough);
   Task<void> order_raise_one(ChunkId chunk, uint64_t from, uint64_t to, ServerId server, std::shared_ptr<Round> round);
+  // A repair's target may have refused the copy because of a replica that a recovery of the metadata has missed.
+  Task<void> overtake(ChunkId chunk, uint64_t version, ServerId target);
   // Data from this server did not match its checksums: the next copy uses another source. If enough other copies exist,
   // this one is marked bad.
   Task<void> doubt_source(ChunkId chunk, ServerId source);

@@ -142,6 +142,8 @@ class SimServer {
     Task<Result<RaiseVersionReply>> copy(CopyChunkRequest request, RpcRequest) {
       Result<void> taken = co_await take("copy " + to_string(request.chunk) + " from " + request.source.address);
       if (!taken) co_return taken.error();
+      if (self.chunks.contains(request.chunk) && self.chunks[request.chunk].version > request.version)
+        co_return ErrorCode::kOldVersion;
       if (self.copy_delay > Duration::zero()) (void)co_await tasks.sleep_for(self.copy_delay);
       self.hold(request.chunk, request.version, kMiB, std::max<uint64_t>(request.sequence, 1));
       co_return status_of(request.chunk);

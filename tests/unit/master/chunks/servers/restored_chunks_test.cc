@@ -246,6 +246,20 @@ TEST_F(NewerReplica, IsAdoptedIfTheOtherCopyDiesBeforeItsRepair) {
   expect_adoption_after_removal();
 }
 
+TEST_F(NewerReplica, IsOverwrittenIfNoOtherServerCanTakeACopy) {
+  servers_[6 - file_.servers.front() - file_.servers.back()].kill();
+  newer().refuses = older().refuses = std::nullopt;
+  report_newer();
+  servers_.run_for(60s);
+  EXPECT_EQ(newer().chunks.at(file_.chunk).version, 9U);
+  newer().kill();
+  servers_.run_for(60s);
+  accept();
+  report_newer();
+  servers_.run_for(60s);
+  EXPECT_EQ(servers_.record(file_.chunk).redundancy().copies(), 2U);
+}
+
 // The dump has an open chunk of 1 MiB, whose writer has synced 2 MiB. All its disks are missing at the import.
 class LostSinceDump : public RestoredChunksTest {
  protected:
