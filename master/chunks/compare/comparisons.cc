@@ -54,9 +54,10 @@ void Comparisons::finish(ChunkPass& pass, bool proven) {
     log_info("master.report", "server={} chunks={} missing={} garbage={} moved={}", pass.server, pass.chunks,
              pass.missing, pass.garbage, pass.moved);
   }
-  if (room_.core.machine().restore()) restored_.note_unknown(pass.server, std::move(pass.unknown));
   LiveServer& live = *room_.servers.find(pass.server);
   live.reported = live.proven = true;
+  // This comes last, because it may ask for another report.
+  if (room_.core.machine().restore()) restored_.note_unknown(pass.server, std::move(pass.unknown));
   room_.work.notify_all();
 }
 
