@@ -76,6 +76,7 @@ void FileJudge::freeze(InodeId inode, std::string path, InodeId source, FileStat
   add_state(inode, std::move(state));
   file.is_mixed = !original.is_known();
   file.due = original.due;
+  file.was_read = original.was_read;
 }
 
 void FileJudge::add_state(InodeId inode, FileState state) {
@@ -254,6 +255,7 @@ void FileJudge::accept(const Machine& machine) {
     const JudgedFile& file = files_.at(inode);
     if (!file.exists || !file.is_known() || file.states.back().chunk != data.chunk) continue;
     if (was_bumped(data.chunk) || bumped_.contains(data.chunk)) continue;
+    if (!disks_.has_copy(data)) continue;  // limits.md: parts do not show whether they have later writes
     // A late replica may have become the chunk since the last read.
     const uint64_t version = machine.chunk_uncached(data.chunk).value_or(ChunkRecord()).version;
     if (file.was_read && !disks_.serve_version(disks_.all(), data, version) && disks_.serve(disks_.present(), data))
@@ -332,7 +334,9 @@ void FileJudge::check_read(InodeId inode, const Content& content, const FileChun
                          .era = era_});
   file.is_settled = true;
   // An empty file can be read without its chunk, and a short one from the parts that a deletion has left.
-  if (!content.empty() && (!chunk.id || disks_.hold(disks_.all(), {chunk.id}))) file.due = file.states.back().data();
+  const bool is_whole = chunk.chunk.is_coded() ? disks_.serve_version(disks_.all(), {chunk.id}, file.version)
+                                               : disks_.hold(disks_.all(), {chunk.id});
+  if (!content.empty() && (!chunk.id || is_whole)) file.due = file.states.back().data();
 }
 
 void FileJudge::check_unreadable(InodeId inode) {
