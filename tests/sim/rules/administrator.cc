@@ -247,7 +247,8 @@ Task<void> Administrator::set_export(size_t directory, size_t client, Export val
   count_running(exports_, 1);
   const Result<SetExportReply> set = co_await ask_for_export(std::move(request));
   count_running(exports_, -1);
-  if (scene_.simulator().now() >= written_back) give_up_on_troubled_mounts();
+  // A running move may have taken a directory from below this export, and may still wait for a mount.
+  if (scene_.simulator().now() >= written_back || overlap_) give_up_on_troubled_mounts();
   scene_.end(call, outcome_of(set), {.may_pass = true});
   scene_.rules.end(command, true);
   scene_.end_danger(danger);

@@ -61,7 +61,9 @@ Verdict FileCalls::content_verdict(const Call& call, const File& file, size_t ce
     }
     for (const Rules* rules : scene_.rules.since(call.rules_mark)) {
       const auto add = [&](Need of_root, Need of_others) {
-        verdict.add(rules->refusals(call.mount, directory_of(place), file.owner == 0 ? of_root : of_others));
+        if (file.owner == 0) verdict.add(rules->refusals(call.mount, directory_of(place), of_root));
+        if (file.owner != 0 || file.may_be_mapped)
+          verdict.add(rules->refusals(call.mount, directory_of(place), of_others));
       };
       if (cells <= file.cells_max) add(Need::kOverwrite, Need::kChange);
       if (cells > cells_min(file)) add(Need::kGrow, Need::kAdd);
@@ -154,6 +156,9 @@ Task<void> FileCalls::create(size_t mount, size_t directory) {
   File& file = scene_.files.emplace_back(File{.number = scene_.files.size()});
   const uint64_t place = new_place(directory);
   const Call call = scene_.begin(mount, fmt::format("create file {} as {}", file.number, place_text(place)));
+  file.creator = mount;
+  file.first_directory = directory;
+  file.creation_mark = call.rules_mark;
   begin_move(call, file, place);
   FileSystem& fs = scene_.fs(mount);
   Result<Entry> made = co_await fs.lookup(scene_.directories[directory], file_name(place));

@@ -53,6 +53,7 @@ class FileHistory {
   bool has_witness(size_t mount, Witness witness) const;
   // Whether the last change of the part was certainly made, even if the value was the same before.
   bool has_sure_change(size_t part) const;
+  bool has_sure_creation() const { return changes_.empty() || changes_.front().must_survive(); }
 
  private:
   struct Change {

@@ -60,7 +60,7 @@ Task<Result<uint64_t>> Inspector::find_place(File* file) {
     scene_.excuse_losses();
     const Attributes& attributes = found->attributes;
     if (!attributes.inode || (file->inode && file->inode != attributes.inode)) continue;
-    if (file->inode && file->owner != attributes.uid)
+    if (file->inode && file->owner != attributes.uid && !(file->owner == 0 && file->may_be_mapped))
       scene_.fail(fmt::format("file {} belongs to {}, not to {}", file->number, attributes.uid, file->owner));
     std::tie(file->inode, file->owner) = std::tie(attributes.inode, attributes.uid);
     co_return place;

@@ -93,6 +93,9 @@ void Scene::excuse_loss(File& file, size_t mount, uint64_t since) {
   if (since == 0) witnesses.insert({file.witness(), Witness()});  // the mount may also lose times
   for (const Witness& witness : witnesses)
     mounts[mount].suspected[witness] = order;
+  if (mount != file.creator || file.history.has_sure_creation()) return;
+  for (const Rules* one : rules.since(file.creation_mark))
+    file.may_be_mapped |= one->export_for(mount, file.first_directory) == Export::kSquashed;
 }
 
 void Scene::excuse_losses() {

@@ -31,6 +31,10 @@ struct File {
   size_t number = 0;
   InodeId inode = {};  // 0: its creation has failed
   uint32_t owner = 0;
+  // A mount that reports a new file only after its export has begun to map root creates it as that user
+  // (docs/limits.md). So root's file may have either owner.
+  bool may_be_mapped = false;
+  size_t creator = 0, first_directory = 0, creation_mark = 0;
   FileHistory history = {};
   size_t cells_max = 0;                 // it was never longer
   std::optional<size_t> trash_of = {};  // the directory in whose trash it must be while it has no name
