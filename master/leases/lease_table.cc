@@ -391,7 +391,7 @@ std::optional<LeaseTable::Asked> LeaseTable::take_back(SessionId session, InodeI
 
 std::optional<LeaseTable::Asked> LeaseTable::take_back_ignored(SessionId session, InodeId inode) {
   if (holds(session, inode) || asked_for_all(session, inode)) return std::nullopt;
-  return Asked{.session = session, .recall = add_pending(session_of(session), 0, RecallKind::kContent, inode)};
+  return Asked{.session = session, .recall = add_pending(session_of(session), 0, RecallKind::kExclusive, inode)};
 }
 
 bool LeaseTable::reader_pending(InodeId inode) const {

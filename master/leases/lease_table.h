@@ -150,7 +150,7 @@ class LeaseTable {
   bool reader_pending(InodeId inode) const;
   // Recalls the session's whole lease, independently of any change. None if it has no lease, or if asked_for_all().
   std::optional<Asked> take_back(SessionId session, InodeId inode);
-  // Likewise, for a shared lease that only the session knows of.
+  // Likewise, for a lease that only the session knows of.
   std::optional<Asked> take_back_ignored(SessionId session, InodeId inode);
   // Lowers the session's exclusive lease to a shared one, or removes it. False if it has none.
   bool lower(SessionId session, InodeId inode, bool keep_shared);

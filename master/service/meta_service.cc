@@ -182,10 +182,10 @@ Task<Result<void>> MetaService::keep_visible(ClientRights::ClientRef client, Ren
   if (inodes.empty() || sessions_.has_said(request.session)) co_return Result<void>();
   Result<std::set<InodeId>> seen = co_await rights_.visible(client, request.session, std::move(inodes), true);
   if (!seen) co_return seen.error();
-  // Otherwise the mount would keep its cache, and its report to the next leader could conflict with a newer lease.
+  // Otherwise the mount would go on using these leases, and could report them to the next leader.
   Recalls::Holding ignored{.session = request.session, .inodes = {}};
   for (const HeldLease& lease : request.leases) {
-    if (!lease.exclusive && !seen->contains(lease.inode)) ignored.inodes.push_back(lease.inode);
+    if (!seen->contains(lease.inode)) ignored.inodes.push_back(lease.inode);
   }
   if (!ignored.inodes.empty()) recalls_.take_back_ignored(std::move(ignored));
   std::erase_if(request.open_inodes, [&](InodeId inode) { return !seen->contains(inode); });

@@ -90,7 +90,7 @@ class Recalls {
   // Recalls everything that these sessions have of these inodes. Returns when that is done, or at the deadline; then
   // the rest continues in the background.
   Task<void> take_back(std::vector<Holding> holdings, TimePoint deadline);
-  // Starts to recall shared leases that the session has reported, and that this leader has not accepted.
+  // Starts to recall the leases that the session has reported, and that this leader has not accepted.
   void take_back_ignored(Holding holding);
   // Waits until the session has answered its recalls of this inode.
   Task<Result<void>> wait_own(SessionId session, InodeId inode, TimePoint deadline);

@@ -153,6 +153,8 @@ cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 30 LONG 70 ARG
 # Exports, claims and quotas change while mounts write.
 cairn_seeds_test(sim_rules_seeds PROGRAM cairn_sim SEED 1 COUNT 120 LONG 300 ARGS --trees --rules --masters 1)
 cairn_seeds_test(sim_rules_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 100 ARGS --trees --rules --masters 3)
+# A mount reports the exclusive lease of a file in the trash to a new leader.
+cairn_seeds_test(sim_lease_in_trash_seed PROGRAM cairn_sim SEED 91004966 COUNT 1 ARGS --trees --rules)
 # A sync of the whole mount failed because of a closed file that had just been replaced.
 cairn_seeds_test(sim_replaced_file_seed PROGRAM cairn_sim SEED 294 COUNT 1 ARGS --trees)
 # Lists of changes: a reader follows the tree; and the whole list is compared with the tree after all kinds of faults.
