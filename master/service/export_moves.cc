@@ -166,6 +166,7 @@ void ExportMoves::add_all_sessions(Effects& effects, const MutationReply& reply)
 }
 
 Task<void> ExportMoves::finish(SessionId by, Effects effects, TimePoint deadline) {
+  ++finished_;
   std::vector<Recalls::Holding> own, others;
   for (const Effect& effect : effects) {
     std::vector<InodeId> held;

@@ -34,6 +34,8 @@ class ExportMoves {
   void add_all_sessions(Effects& effects, const MutationReply& reply) const;
   // Call this when the rename is applied.
   Task<void> finish(SessionId by, Effects effects, TimePoint deadline);
+  // The number of calls of finish(). They do not recall leases that are granted later.
+  uint64_t finished() const { return finished_; }
 
   // A session can move, too: to a certificate or an address with other exports. Call this before Sessions::arrived().
   void notice(SessionId session, const RpcConnection& connection);
@@ -50,6 +52,7 @@ class ExportMoves {
   Recalls& recalls_;
   Sessions& sessions_;
   std::set<SessionId> moved_;
+  uint64_t finished_ = 0;
 };
 
 }  // namespace cairn

@@ -46,7 +46,7 @@ Result<std::vector<InodeId>> read_on_later_day(const SetAccessTimesOp& op, const
 }
 }  // namespace
 
-Task<Result<MutationReply>> MetaMutations::apply(MutateRequest request, TimePoint deadline) {
+Task<Result<MutationReply>> MetaMutations::apply(MutateRequest request, CheckRights check_rights, TimePoint deadline) {
   const SessionId session = request.session;
   Result<void> able = co_await decisions_.decide(session, request.op);
   if (!able) co_return able.error();
@@ -61,7 +61,7 @@ Task<Result<MutationReply>> MetaMutations::apply(MutateRequest request, TimePoin
   }
   if (!read) co_return read.error();
   const bool sets_goal = std::holds_alternative<SetGoalOp>(request.op);
-  Result<MutationReply> reply = co_await propose(std::move(request), deadline);
+  Result<MutationReply> reply = co_await propose(std::move(request), std::move(check_rights), deadline);
   if (sets_goal && reply.failed_with(ErrorCode::kPermission)) {
     const Error explained = co_await trees_.locks().explain_kept_goal(what.inodes[0].inode, reply.error());
     co_return explained;
@@ -72,7 +72,8 @@ Task<Result<MutationReply>> MetaMutations::apply(MutateRequest request, TimePoin
   co_return reply;
 }
 
-Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePoint deadline) {
+Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, CheckRights check_rights,
+                                                   TimePoint deadline) {
   const SessionId session = request.session;
   Description what = describe(request.op);
   Result<void> able = co_await take_turns(session, what, deadline);
@@ -87,6 +88,10 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePo
   if (moves_an_inode(what)) move = co_await kept_.writers.enter_move(session, request.op, deadline);
   if (!move) co_return move.error();
   clear_fields_unknown_to_group(core_, request.op);
+  // The waits may be long. Meanwhile the client may have repeated the request, and got a refusal. Other operations than
+  // those on names go on, because they may write back changes that programs have made earlier.
+  if (!what.names.empty()) able = check_rights();
+  if (!able) co_return able.error();
 
   std::optional<Removals::Hold> removal;
   if (prepared.losing) removal.emplace(removals_.begin(session, prepared.losing, keeps, request.op));

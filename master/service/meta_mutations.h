@@ -5,6 +5,7 @@
 // Loop thread only.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -34,8 +35,10 @@ class MetaMutations {
         leases_(leases),
         decisions_(decisions) {}
 
+  // Fails if the client's rights have changed since its request was allowed.
+  using CheckRights = std::function<Result<void>()>;
   // Not for a journal or a change of file locks: see Journals and MetaLocks.
-  Task<Result<MutationReply>> apply(MutateRequest request, TimePoint deadline);
+  Task<Result<MutationReply>> apply(MutateRequest request, CheckRights check_rights, TimePoint deadline);
 
  private:
   // What an operation holds until its command is applied. Released in the opposite order.
@@ -47,7 +50,7 @@ class MetaMutations {
     // Of a directory whose removal will probably fail. It prevents new leases, but recalls the others only afterwards.
     std::optional<Recalls::Change> not_empty;
   };
-  Task<Result<MutationReply>> propose(MutateRequest request, TimePoint deadline);
+  Task<Result<MutationReply>> propose(MutateRequest request, CheckRights check_rights, TimePoint deadline);
   Task<Result<void>> take_turns(SessionId session, const Description& what, TimePoint deadline);
   Task<Result<void>> prepare(const MutateRequest& request, const Description& what, Prepared& prepared,
                              TimePoint deadline);

@@ -60,6 +60,10 @@ static InodeId committed_by(const MetaOp& op) {
   return commit ? commit->inode : InodeId();
 }
 
+static Error exports_have_changed() {
+  return {ErrorCode::kOverload, "the exports changed during the request"};
+}
+
 template <class Request, class Function>
 void MetaService::add(MethodTable& methods, Function answer) {
   methods.add_raw<Request>([this, answer](RpcRequest rpc) {
@@ -71,7 +75,9 @@ void MetaService::add(MethodTable& methods, Function answer) {
                     .session = request->session,
                     .connection = rpc.connection,
                     .deadline = rpc.deadline};
-      if (access.client) access.wants = wants_of(*request);
+      access.is_for_write_lease = std::same_as<Request, WriteLeaseRequest>;
+      access.is_change = access.is_for_write_lease || std::same_as<Request, MutateRequest>;
+      if (access.client || access.is_change) access.wants = wants_of(*request);
       if (access.client) access.refusal_cause = refusal_cause(ClientRights::access_of(*access.client), *request);
       if constexpr (std::same_as<Request, MutateRequest>) access.committed = committed_by(request->op);
       return if_allowed(std::move(access), run_handler<Request>(answer, std::move(request), std::move(rpc)));
@@ -214,10 +220,11 @@ Result<void> MetaService::ready(SessionId session, const RpcRequest& rpc) {
 }
 
 Task<Result<RpcMessage>> MetaService::if_allowed(Access access, Task<Result<RpcMessage>> answer) {
+  const uint64_t moves = moves_.finished();
   Result<void> able;
   // Rights to some files depend on what the session holds, so wait until it has reported that to this leader.
   if (access.client) able = co_await sessions_.wait_said(access.session, access.deadline);
-  if (access.client && able) able = co_await rights_.allow(access.client, access.session, std::move(access.wants));
+  if (access.client && able) able = co_await rights_.allow(access.client, access.session, access.wants);
   Result<RpcMessage> reply;
   if (able) {
     reply = co_await std::move(answer);
@@ -228,10 +235,16 @@ Task<Result<RpcMessage>> MetaService::if_allowed(Access access, Task<Result<RpcM
     if (access.committed && (code == ErrorCode::kReadOnly || code == ErrorCode::kAccess || code == ErrorCode::kStale))
       co_await leases_.keep_synced_data(access.session, access.committed, access.deadline);
   }
-  // The answer, and its lease, may exceed the client's new rights.
-  if (access.client != rights_.restricted(*access.connection))
-    co_return Error(ErrorCode::kOverload, "the exports changed during the request");
-  co_return reply;
+  // The answer, and its lease, may exceed the client's new rights. A move may have taken the file to another export.
+  const bool may_have_moved = access.client && access.is_for_write_lease && moves != moves_.finished();
+  if (!may_have_moved && access.client == rights_.restricted(*access.connection)) co_return reply;
+  // A later answer would pass an exclusive lease on, without a check of the right to write.
+  std::vector<Recalls::Holding> granted{{.session = access.session, .inodes = {}}};
+  for (const Want& want : access.wants) {
+    if (access.is_change && leases_.is_holder(access.session, want.inode)) granted.front().inodes.push_back(want.inode);
+  }
+  co_await recalls_.take_back(std::move(granted), core_.world().clock().now());
+  co_return exports_have_changed();
 }
 
 // ---------------------------------------------------------------- changes
@@ -257,6 +270,9 @@ bool are_same_exports(const ExportRules* one, const ExportRules* other) {
 Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcRequest rpc) {
   changes_.complete(request, *rpc.connection);
   const std::shared_ptr<const ExportRules> exports = core_.machine().exports();
+  const auto check_rights = [this, connection = rpc.connection, judged = rights_.restricted(*rpc.connection)] {
+    return judged == rights_.restricted(*connection) ? Result<void>() : exports_have_changed();
+  };
   Result<ExportMoves::Effects> moved = ExportMoves::Effects();
   if (moves_.may_concern(request.op))
     moved = co_await moves_.prepare(request.session, std::get<RenameOp>(request.op), rpc.deadline);
@@ -291,7 +307,7 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
   } else {
     std::optional<TreeAction> action = tree_action_of(request.op);
     std::string name = action ? rpc.connection->certificate().value_or(CertificateTerm()).identity.name : "";
-    reply = co_await mutations_.apply(std::move(request), rpc.deadline);
+    reply = co_await mutations_.apply(std::move(request), check_rights, rpc.deadline);
     if (reply && action) co_await events_.record(session, std::move(*action), std::move(name));
   }
   ticket->reset();

@@ -153,6 +153,12 @@ cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 30 LONG 70 ARG
 # Exports, claims and quotas change while mounts write.
 cairn_seeds_test(sim_rules_seeds PROGRAM cairn_sim SEED 1 COUNT 120 LONG 300 ARGS --trees --rules --masters 1)
 cairn_seeds_test(sim_rules_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 100 ARGS --trees --rules --masters 3)
+# A move waits for a mount, while its repetition is refused by a new export.
+cairn_seeds_test(sim_refused_move_seed PROGRAM cairn_sim SEED 91004405 COUNT 1 ARGS --trees --rules)
+# A write lease is granted just after its file's directory has moved into another export.
+cairn_seeds_test(sim_lease_after_move_seed PROGRAM cairn_sim SEED 91005008 COUNT 1 ARGS --trees --rules)
+# A write lease is granted just after its export has become read-only.
+cairn_seeds_test(sim_lease_after_export_seed PROGRAM cairn_sim SEED 91005499 COUNT 1 ARGS --trees --rules)
 # A mount reports the exclusive lease of a file in the trash to a new leader.
 cairn_seeds_test(sim_lease_in_trash_seed PROGRAM cairn_sim SEED 91004966 COUNT 1 ARGS --trees --rules)
 # A sync of the whole mount failed because of a closed file that had just been replaced.
