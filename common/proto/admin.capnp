@@ -64,6 +64,8 @@ struct SessionStatus {
   restarts @9 :Sessions.MountRestarts $omitDefault;
   certificateExpires @10 :Int64;  # or its CA, if that is earlier; 0: no TLS, or unknown
   domain @11 :Text $omitDefault;  # its own, or that of the chunkservers on its machine; empty: none
+  lapsed @12 :Bool;               # its time is over, and it keeps what it holds until something needs that
+  lockedFiles @13 :UInt64;        # only if it has lapsed: the files on which the masters know locks of it
 }
 
 struct ChunkHealth {
@@ -107,6 +109,15 @@ struct Warning {
   remedy @3 :Text;                # for people: what to do
 }
 
+struct FormatStatus {
+  # Whether the cluster can still return to the previous release.
+
+  finalized @0 :Bool;             # the stored state has the leader's format, which earlier releases cannot use
+  previous @1 :Text;              # the oldest release that can use the stored state; empty if it is finalized
+  obstacles @2 :List(Text);       # for people: the servers that prevent finalizing
+  finalizesInMs @3 :UInt64;       # until the leader finalizes by itself; 0: finalized, or there are obstacles
+}
+
 struct StatusReply {
   cluster @0 :UInt64 $as("ClusterId");
   program @1 :Text;               # of the master, with its version
@@ -135,6 +146,17 @@ struct StatusReply {
   mirrors @23 :List(Mirror.MirrorStatus);
   codedWarnings @24 :List(Warning) $omitDefault;  # always empty from a master up to 0.5.0, so use warnings_of()
   leftoverStates @25 :List(Mirror.LeftoverStates) $omitDefault;  # the largest first; empty from a master up to 0.6.0
+  format @26 :FormatStatus $optional;  # null: a master up to 0.6.0
+  silentMounts @27 :List(SessionStatus) $omitDefault;  # the first of the sessions that have lapsed
+  silentTotal @28 :UInt64;        # all of them
+}
+
+struct FinalizeRequest {
+  # Raises the stored format to the leader's. Not an error if that was done before.
+}
+
+struct FinalizeReply {
+  changed @0 :Bool;               # false: the cluster was already finalized
 }
 
 struct InfoRequest {
@@ -302,6 +324,7 @@ struct MasterStatusReply {
   stopping @22 :Bool;             # it is shutting down
   machine @23 :Text;              # the same for all servers on one kernel; empty: a master up to 0.4.0
   now @24 :Int64;                 # its wall clock; 0: a master up to 0.6.0
+  applyLevel @25 :UInt8;          # its kApplyLevel; 0: a master up to 0.6.0
 }
 
 struct AddMasterRequest {

@@ -71,6 +71,7 @@ struct RegisterServerRequest {
   proof @10 :UInt64;              # the newest one from a leader, if the server has lost no chunks since; 0: none
   buildsParts @11 :Bool;          # it knows the requests of cold.capnp
   host @12 :Text $omitDefault;    # name of its machine, for people
+  level @13 :UInt8;               # the apply level of its release; 0: up to 0.6.0
 }
 
 struct RegisterServerReply {

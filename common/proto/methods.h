@@ -119,6 +119,7 @@ CAIRN_METHOD(293, "repair_metadata", RepairMetadataRequest, RepairMetadataReply,
 CAIRN_METHOD(294, "check_server", CheckServerRequest, CheckServerReply, kAdmins)
 CAIRN_METHOD(295, "events", EventsRequest, EventsReply, kAdmins)
 CAIRN_METHOD(296, "locked_snapshots", LockedSnapshotsRequest, LockedSnapshotsReply, kClients)
+CAIRN_METHOD(298, "finalize", FinalizeRequest, FinalizeReply, kAdmins)
 // `cairn snapshot unlock`, with the certificate of a master
 CAIRN_METHOD(297, "unlock_snapshots", UnlockSnapshotsRequest, UnlockSnapshotsReply, kMasters)
 // `cairn rescue` to chunkserver, with the certificate of a master

@@ -51,6 +51,7 @@ struct OpenSessionReply {
   rules @7 :Trees.TreeRules $omitDefault;
   hasColdData @8 :Bool;           # chunks may be coded: send DecodeChunkRequest before writing to one
   hasRateLimits @9 :Bool;         # some may apply to this client: send RatesRequest
+  lapses @10 :Bool;               # a silent session keeps its locks and data until something needs them
 }
 
 enum RecallKind {
@@ -171,6 +172,7 @@ struct RenewSessionReply {
   watched @6 :Bool;               # send ReportActivityRequest
   hasColdData @7 :Bool;           # as in OpenSessionReply
   hasRateLimits @8 :Bool;         # as in OpenSessionReply
+  lapses @9 :Bool;                # as in OpenSessionReply
 }
 
 struct CloseSessionRequest {
