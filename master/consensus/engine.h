@@ -95,7 +95,9 @@ class StateMachine {
 //       RestoreTrashOp::file; NoteEvents, RegisterServer::host, FileLock::program; ReuseGarbage; DropKeptFile;
 //       TakeCensus
 //   12: KeepRemovedSettings, UnlockSnapshots
-inline constexpr uint8_t kApplyLevel = 12;
+// From here on, the leader uses a level only after RaiseLevel has stored it ('cairn cluster finalize').
+//   13: RaiseLevel
+inline constexpr uint8_t kApplyLevel = 13;
 
 class Peers;
 
@@ -182,6 +184,7 @@ struct GroupMember {
   GroupRole role = GroupRole::kVoter;
   LogIndex match = 0;      // newest entry that it has stored, as far as the leader knows
   uint64_t silent_ms = 0;  // since its last message; 0 for this master, UINT64_MAX if there was none
+  uint8_t apply_level = 0;  // the kApplyLevel of its last message; 0 if there was none
 };
 
 class ReplicatedLog {

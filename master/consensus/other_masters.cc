@@ -87,10 +87,14 @@ void OtherMasters::on_removed(const RaftMessage& message) {
 std::vector<GroupMember> OtherMasters::members() const {
   std::vector<GroupMember> members = steps_.members();
   for (GroupMember& member : members) {
-    if (member.master == self_.master) continue;
-    auto heard = heard_.find(member.master);
-    member.silent_ms =
-        heard == heard_.end() ? UINT64_MAX : static_cast<uint64_t>((clock_.now() - heard->second.at) / 1ms);
+    if (member.master == self_.master) {
+      member.apply_level = kApplyLevel;
+    } else if (const auto heard = heard_.find(member.master); heard != heard_.end()) {
+      member.silent_ms = static_cast<uint64_t>((clock_.now() - heard->second.at) / 1ms);
+      member.apply_level = heard->second.apply_level;
+    } else {
+      member.silent_ms = UINT64_MAX;
+    }
   }
   return members;
 }

@@ -189,6 +189,9 @@ static void visit(auto& io, FillDirectory& v) {
 static void visit(auto&, UpgradeTrees&) {}
 static void visit(auto&, KeepRemovedLinks&) {}
 static void visit(auto&, KeepRemovedSettings&) {}
+static void visit(auto& io, RaiseLevel& v) {
+  io.fixed(v.level);
+}
 static void visit(auto&, MarkSeals&) {}
 static void visit(auto& io, TakeCensus& v) {
   io(v.again);

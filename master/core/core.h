@@ -42,9 +42,12 @@ enum class Ability : uint8_t {
   kMirrorFields = 12,  // the changes and fields of mirrors that need CounterRecord::needs_level_12
   kLocks = 12,         // locked snapshots
   kChangeLists = 12,   // lists of changes
+  // From here on, the cluster must be finalized, too.
+  kLapses = 13,      // silent sessions keep what they hold
+  kFootprints = 13,  // the log has a superset of each session's leases
 };
 
-// kNotSupported. Names the first version with the ability.
+// kNotSupported. Names the first version with the ability, or the command that finalizes the cluster.
 Error missing_ability(Ability ability);
 
 // They outlive the leader's terms, so that the end of one never waits for a disk. A task may be destroyed while its
@@ -116,8 +119,13 @@ class MasterCore {
   void set_damage(std::string damage) { damage_ = std::move(damage); }
   // The error for requests to a master that does not lead. Names the leader if it is known.
   Error not_leader() const;
-  // Whether all masters of the group have the ability. False while one has not been heard yet.
-  bool all_have(Ability ability) const { return log_.apply_level() >= std::to_underlying(ability); }
+  // Whether all masters of the group have the ability. Up to level 12, false while one has not been heard yet. From 13
+  // on, only the stored level counts, so a true answer never changes.
+  bool all_have(Ability ability) const;
+  // Stores this master's apply level, which ends the way back to earlier releases. The caller has checked the servers.
+  Task<Result<void>> raise_level();
+  // The apply level that a new master needs: the stored one, or one that raise_level() may be about to store.
+  uint8_t needed_level() const;
   // kNotSupported unless all masters have the ability.
   Result<void> require(Ability ability) const;
   uint64_t term() const { return log_.term(); }
@@ -129,6 +137,7 @@ class MasterCore {
   Machine& machine_;
   ReplicatedLog& log_;
   bool serving_ = false;
+  uint64_t raised_in_term_ = 0;  // the last term with a call of raise_level()
   std::string damage_;
   Condition applied_;
   const MasterPools pools_;

@@ -38,7 +38,7 @@ inline constexpr size_t kMaxGrantsPerOp = 1024;  // chunks in one GrantChunksOp
 
 // ---------------------------------------------------------------- the cluster
 
-// The first command of a log. kExists if it is repeated.
+// Creates the cluster and its root directory. kExists if it is repeated.
 struct MakeCluster {
   ClusterId cluster;
   uint32_t expected_servers = 0;      // for how many chunkservers the cluster was created; 0: unknown
@@ -47,6 +47,12 @@ struct MakeCluster {
   uint32_t session_ms = 10'000;       // log time between a session's last renewal and its end
   uint32_t delete_grace_ms = 60'000;  // log time between the removal of a chunk's record and the deletion of its data
   uint32_t root_mode = 0755, root_uid = 0, root_gid = 0;
+};
+
+// Raises CounterRecord::level, and never lowers it. Masters of a lower apply level can then no longer use the state.
+// Implies needs_level_11 and needs_level_12. In a new cluster it comes before MakeCluster.
+struct RaiseLevel {
+  uint8_t level = 0;
 };
 // Adds a new key for signing capabilities. The previous one stays valid. kConflict if the id is not above the current
 // one.
@@ -490,7 +496,7 @@ using CommandVariant =
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
                  AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences, NoteEvents, DropKeptFile,
-                 TakeCensus, KeepRemovedSettings, UnlockSnapshots>;
+                 TakeCensus, KeepRemovedSettings, UnlockSnapshots, RaiseLevel>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

@@ -42,6 +42,8 @@ constexpr uint8_t kHostFormat = 3;
 // Counters with the fields of version 5 and needs_level_10, in a state with needs_level_11.
 constexpr uint8_t kLevel11Format = 6;
 constexpr uint8_t kLevel12Format = 7;  // the same fields, in a state with needs_level_12
+// Counters with `level` before the fields of version 7.
+constexpr uint8_t kStoredLevelFormat = 8;
 // Chunk records with the fields of version 3, `seal_mark` and `sequence`.
 constexpr uint8_t kSequenceFormat = 4;
 
@@ -312,6 +314,7 @@ Result<void> decode(std::string_view bytes, WorkRecord& r) {
 }
 
 static void visit(auto& io, CounterRecord& v, uint8_t format) {
+  if (format >= kStoredLevelFormat) io.fixed(v.level);
   io(v.applied_index, v.applied_term, v.log_time_ms, v.term_began_ms, v.next_inode, v.next_chunk, v.next_session,
      v.next_work, v.inodes, v.orphans, v.sessions, v.servers, v.work, v.allocated_bytes, v.chunks, v.healthy,
      v.under_goal, v.one_copy, v.lost, v.over_goal, v.open, v.granted, v.garbage);
@@ -329,6 +332,7 @@ static void visit(auto& io, CounterRecord& v, uint8_t format) {
   if (io.has_more(v.census_next != 0)) io(v.census_next);
 }
 static uint8_t format_of(const CounterRecord& r) {
+  if (r.level != 0) return kStoredLevelFormat;
   if (r.needs_level_12) return kLevel12Format;
   if (r.needs_level_11) return kLevel11Format;
   if (r.cold != ColdCounters()) return kColdCountersFormat;
@@ -340,7 +344,7 @@ std::string encode(const CounterRecord& r) {
   return encode_record(r, format_of(r), 96);
 }
 Result<void> decode(std::string_view bytes, CounterRecord& r) {
-  return decode_record(bytes, r, "counter record", kLevel12Format);
+  return decode_record(bytes, r, "counter record", kStoredLevelFormat);
 }
 
 }  // namespace cairn

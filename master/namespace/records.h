@@ -245,6 +245,9 @@ struct ClusterRecord {
   uint64_t first_seal_mark = 0;
 };
 
+// The apply levels that CounterRecord::level can have in this release.
+inline constexpr uint8_t kFirstStoredLevel = 13, kLastStoredLevel = 13;
+
 // Changes with every entry.
 struct CounterRecord {
   uint64_t applied_index = 0, applied_term = 0;
@@ -266,6 +269,7 @@ struct CounterRecord {
   ColdCounters cold;
   bool needs_level_11 = false;  // masters up to 0.4.0 cannot use this state; stored as the counters' format
   bool needs_level_12 = false;  // likewise for 0.5.0
+  uint8_t level = 0;            // the apply level that all masters must have (RaiseLevel); 0: 12 is enough
   uint64_t census_next = 0;     // the census has counted the chunks below this id (census/census_records.h)
   bool operator==(const CounterRecord&) const = default;
 };

@@ -1,6 +1,7 @@
 #include "master/service/group_service.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "common/base/error_words.h"
@@ -49,6 +50,7 @@ bool is_behind(MasterId voter, const LogStatus& leader, const std::vector<GroupM
 
 Task<Result<RpcMessage>> waiting_status(std::string address, std::string program) {
   MasterStatusReply reply{.address = std::move(address), .program = std::move(program), .joining = true};
+  reply.apply_level = kApplyLevel;
   co_return RpcMessage{.message = encode(reply), .payload = {}};
 }
 
@@ -116,6 +118,7 @@ MasterStatusReply GroupService::status() const {
   reply.stalled = log.stalled;
   reply.stopping = stopping_;
   reply.machine = core_.world().machine_id();
+  reply.apply_level = kApplyLevel;
   reply.now = core_.world().clock().wall().ns;
   const uint64_t sessions = std::min(core_.machine().counters().sessions, 100 * kProbingSessions);
   reply.probe_ms = static_cast<uint32_t>(1000 * sessions * sessions / (kProbingSessions * kProbingSessions));
@@ -137,9 +140,18 @@ Task<Result<JoinAnswer>> GroupService::invite(std::string address, TimePoint dea
   RpcClient client(core_.world(), *parsed, options);
   deadline = std::min(deadline, core_.world().clock().now() + kInviteTimeout);
   Result<RpcMessage> answered = ErrorCode::kUnavailable;
+  std::optional<uint8_t> level;  // its apply level
+  const auto is_too_old = [&] { return level && *level < core_.needed_level(); };
   do {
-    RpcMessage request{.message = encode_join_request({.cluster = cluster_}), .payload = {}};
-    answered = co_await client.call(kJoinGroupMethod, std::move(request), {.deadline = deadline});
+    auto before = co_await typed_call(client, MasterStatusRequest{}, {.deadline = deadline});
+    if (before) level = before->reply.apply_level;
+    if (is_too_old()) break;  // before the invitation, so that its directory stays empty
+    if (before) {
+      RpcMessage request{.message = encode_join_request({.cluster = cluster_}), .payload = {}};
+      answered = co_await client.call(kJoinGroupMethod, std::move(request), {.deadline = deadline});
+    } else {
+      answered = before.error();
+    }
     if (!answered.failed_with(ErrorCode::kUnavailable)) break;
     // It may be starting, or reopening its directory for the group.
     Result<void> slept = co_await tasks_.sleep_for(kInviteAgain);
@@ -154,6 +166,13 @@ Task<Result<JoinAnswer>> GroupService::invite(std::string address, TimePoint dea
   }
   std::string program = client.server_hello() ? client.server_hello()->program : "another program";
   co_await client.stop();
+  // After the last await, because the cluster may have been finalized meanwhile.
+  if (is_too_old()) {
+    co_return Error(ErrorCode::kInvalid, "the master at " + address + " runs " + program +
+                                             ", which cannot read this cluster's metadata: upgrade it to the release "
+                                             "of the leader (" +
+                                             program_ + ")");
+  }
   if (answered.failed_with(ErrorCode::kNotSupported)) {
     co_return Error(ErrorCode::kInvalid, address + " is not the address of a master: " + program +
                                              " answered. Start cairn-master with --prepare --join on the new machine");

@@ -201,6 +201,11 @@ Task<Result<void>> MasterServer::Impl::ensure_cluster() {
                    .default_min_copies = settings.default_min_copies,
                    .session_ms = static_cast<uint32_t>(settings.session_time / 1ms),
                    .delete_grace_ms = static_cast<uint32_t>(settings.delete_grace / 1ms)};
+  // First, so that no crash leaves a new cluster without the level.
+  if (settings.begin_finalized) {
+    const Result<void> raised = co_await core->raise_level();
+    if (!raised) co_return raised.error().in("creating the cluster");
+  }
   Result<ReplyBody> made = co_await core->propose(std::move(make));
   // Masters up to 0.2.0 lack TendTrees. A cluster that began with them must index its files when it first needs that.
   if (made && core->all_have(Ability::kTrees)) made = co_await core->propose(TendTrees{});

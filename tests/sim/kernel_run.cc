@@ -31,6 +31,7 @@ constexpr Duration kFreedWithin = 60s;   // files without a name: the session of
 
 SimClusterOptions kernel_cluster_options(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster;
+  cluster.master.begin_finalized = !options.unfinalized;
   cluster.server.store.hard_disk = has_hard_disks(seed);
   maybe_compress(seed, cluster.server.store);
   std::unique_ptr<Random> random = make_seeded_random(seed ^ 0x4e12);

@@ -95,6 +95,7 @@ class TreeRun {
 
   static SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
     SimClusterOptions cluster;
+    cluster.master.begin_finalized = !options.unfinalized;
     cluster.server.store.hard_disk = has_hard_disks(seed);
     maybe_compress(seed, cluster.server.store);
     cluster.master.snapshot_lock_max = kRunMax;

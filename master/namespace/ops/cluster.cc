@@ -35,6 +35,14 @@ Reply apply_command(Transaction& tx, const MakeCluster& make) {
   return ReplyBody{EmptyReply{}};
 }
 
+Reply apply_command(Transaction& tx, const RaiseLevel& raise) {
+  if (raise.level < kFirstStoredLevel) return ErrorCode::kInvalid;
+  CounterRecord& counters = tx.counters();
+  counters.level = std::max(counters.level, raise.level);
+  counters.needs_level_11 = counters.needs_level_12 = true;
+  return ReplyBody{EmptyReply{}};
+}
+
 Reply apply_command(Transaction& tx, const RotateKeys& rotate) {
   std::optional<ClusterRecord> cluster = tx.cluster();
   if (!cluster) return ErrorCode::kUnavailable;

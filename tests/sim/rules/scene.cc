@@ -12,6 +12,7 @@ namespace cairn::rule_sim {
 namespace {
 SimClusterOptions scene_options(uint64_t seed, const WorkloadOptions& options, Random& random) {
   SimClusterOptions cluster;
+  cluster.master.begin_finalized = !options.unfinalized;
   cluster.server.store.hard_disk = has_hard_disks(seed);
   // Three masters take three times as long.
   const size_t masters = random.chance(1, 5) ? 3 : 1;

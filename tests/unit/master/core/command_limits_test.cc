@@ -49,6 +49,7 @@ TEST(CommandCodec, CommandsOfTreesHaveTheirDocumentedBytes) {
       {UpgradeTrees{}, {1, 44}},
       {KeepRemovedLinks{}, {1, 54}},
       {KeepRemovedSettings{}, {1, 59}},
+      {RaiseLevel{13}, {1, 61, 13}},
       {TakeCensus{.again = true}, {1, 58, 1}},
       {FinishKeptLog{InodeId{3}, 4, 5}, {1, 45, 3, 4, 5}}};
   for (const auto& [command, bytes] : cases) {

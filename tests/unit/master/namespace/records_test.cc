@@ -227,6 +227,12 @@ TEST(Records, OfLevel12HaveCountersThatOlderMastersRefuse) {
   EXPECT_EQ(round_trip(counters), counters);
 }
 
+TEST(Records, OfAFinalizedClusterHaveCountersThatOlderMastersRefuse) {
+  const CounterRecord counters{.needs_level_11 = true, .needs_level_12 = true, .level = 13, .census_next = 5};
+  EXPECT_EQ(encode(counters).substr(0, 2), std::string({8, 13}));
+  EXPECT_EQ(round_trip(counters), counters);
+}
+
 TEST(Records, GetANewFormatOnlyWithStampsOrTrees) {
   expect_bytes(DentryRecord{InodeId{3}, FileType::kRegular, 4}, {1, 3, 1, 4});
   expect_bytes(DentryRecord{InodeId{3}, FileType::kRegular, 4, 5}, {2, 3, 1, 4, 5});

@@ -47,6 +47,28 @@ TEST_F(Upgrade, OldStoresGetSnapshotsAndAccountsOnceTheirNamesAreIndexed) {
   EXPECT_TRUE(account(kRootInode).usage == Usage{.directories = 1});
 }
 
+TEST_F(Upgrade, AStoreOfLevel12OpensAndKeepsItsFormatUntilTheLevelIsRaised) {
+  ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
+  leader.restart();
+  session = leader.open_session();
+  const InodeId made = directory(kRootInode, "after the upgrade");
+  EXPECT_EQ(encode(machine().counters()).front(), 7);
+  EXPECT_FALSE(leader.tell(RaiseLevel{12}));
+  EXPECT_EQ(machine().counters().level, 0);
+
+  ASSERT_TRUE(leader.tell(RaiseLevel{13}));
+  leader.restart();
+  EXPECT_EQ(machine().counters().level, 13);
+  EXPECT_TRUE(directory(made, "after finalizing"));
+  EXPECT_EQ(errors(), "");
+}
+
+TEST_F(Upgrade, TheStoredLevelImpliesTheEarlierOnes) {
+  ASSERT_FALSE(machine().counters().needs_level_11);
+  ASSERT_TRUE(leader.tell(RaiseLevel{13}));
+  EXPECT_TRUE(machine().counters().needs_level_11 && machine().counters().needs_level_12);
+}
+
 using ReleasedTrees = TreesTest;
 
 // Stored replies are part of the state, so the words of an error count, too. A change of this log needs a new hash from
