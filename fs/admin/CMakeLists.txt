@@ -15,6 +15,7 @@ cairn_library(admin
     cluster/revocations.cc
     cluster/server_names.cc
     cluster/servers.cc
+    cluster/silent_mounts.cc
     cluster/status.cc
     cluster/survival_text.cc
     doctor/bundle.cc

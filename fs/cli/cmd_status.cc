@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "fs/admin/cluster/health.h"
+#include "fs/admin/cluster/silent_mounts.h"
 #include "fs/admin/cluster/status.h"
 #include "fs/admin/cluster/survival_text.h"
 #include "fs/admin/json/cluster_json.h"
@@ -198,6 +199,8 @@ void print(const StatusReply& status, const SeenGroup& group) {
                  human_duration_ms(restarts.ago_ms), restarts.reason);
     }
   }
+  for (const std::string& line : silent_mount_lines(status))
+    print_line("{}", line);
   if (!status.restricted) print_line("\nevery client may do everything, also as root; 'cairn export' restricts access");
   print_versions(status, group);
 }

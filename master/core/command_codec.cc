@@ -21,7 +21,9 @@ static void visit(auto& io, MakeCluster& v) {
 static void visit(auto& io, RotateKeys& v) {
   io(v.key);
 }
-static void visit(auto&, Tick&) {}
+static void visit(auto& io, Tick& v) {
+  if (io.has_more(v.grace_ms != 0)) io(v.grace_ms);
+}
 static void visit(auto& io, OpenSession& v) {
   io(v.host, v.mountpoint, v.program);
 }
@@ -30,6 +32,12 @@ static void visit(auto& io, RenewSessions& v) {
 }
 static void visit(auto& io, EndSession& v) {
   io(v.session);
+}
+static void visit(auto& io, SetSessionOwner& v) {
+  io(v.session, v.owner.certificate, v.owner.peer, v.owner.role);
+}
+static void visit(auto& io, SetLapsed& v) {
+  io(v.session, v.lapsed);
 }
 static void visit(auto& io, RegisterServer& v) {
   io(v.server, v.address, v.domain, v.program, v.boot_id, v.incarnation);

@@ -94,6 +94,10 @@ void Events::record_lack_of_space(std::string text) {
   list_.add({.kind = "space", .text = std::move(text)});
 }
 
+void Events::record_need(std::string text) {
+  list_.add({.kind = "session", .text = std::move(text)});
+}
+
 // The mount names its host and its user itself, so only the certificate's name is evidence. It is empty without TLS.
 Task<void> Events::record(SessionId session, TreeAction action, std::string certificate) {
   const std::string host = core_.machine().session(session).value_or(SessionRecord{}).host;

@@ -31,8 +31,9 @@ class Events {
   Task<void> record_action(std::string text);
   // Records a transfer of the leadership that is about to begin.
   Task<void> record_transfer(std::string text);
-  // The event is stored within a second.
+  // These events are stored within a second.
   void record_lack_of_space(std::string text);
+  void record_need(std::string text);  // that has ended a silent session
 
  private:
   Task<Result<EventsReply>> list(EventsRequest request, RpcRequest rpc);

@@ -161,12 +161,13 @@ Lease LeaseTable::share(SessionId session, InodeId inode, Mark mark, bool may_ho
   return give_shared(session, inode);
 }
 
-// The checks that do not depend on changes: recalls, the exclusive lease, and the limits.
+// The checks that do not depend on changes: recalls, the exclusive lease, a lapse, and the limits.
 Lease LeaseTable::give_shared(SessionId session, InodeId inode) {
   if (recalled(session, inode)) return lease(false);
   std::optional<SessionId> exclusive = exclusive_holder(inode);
   if (exclusive) return lease(*exclusive == session, true);
-  if (const Session* known = find_session(session); known && known->shared.contains(inode)) return lease(true);
+  if (const Session* known = find_session(session); known && (known->lapsed || known->shared.contains(inode)))
+    return lease(!known->lapsed);
   if (shared_count_ >= options_.leases_max || shared_of(session) >= options_.session_max) return lease(false);
   add_shared(session_of(session), inode);
   return lease(true);
@@ -222,7 +223,9 @@ void LeaseTable::ask_sharer(Change& change, ChangeId id, size_t index, SessionId
   const Touched& object = change.touched[index];
   if (holder == change.by || !change.told.insert({holder, 2 * index}).second) return;
   RecallKind kind = object.kind == RecallKind::kExclusive ? RecallKind::kContent : object.kind;
-  Recall& recall = add_pending(*find_session(holder), id, kind, object.inode);
+  Session& session = *find_session(holder);
+  if (session.lapsed) return defer(session, object.inode, kind, object.owner_changes);
+  Recall& recall = add_pending(session, id, kind, object.inode);
   recall.name = object.name;
   recall.owner_changes = object.owner_changes;
   ++change.pending;
@@ -267,6 +270,7 @@ LeaseTable::Answered LeaseTable::answered(SessionId session, const RecallAnswer&
   if (found == known->pending.end()) return {};
   Recall recall = std::move(found->second.recall);
   ChangeId change = found->second.change;
+  if (found->second.was_deferred) --known->deferred_pending;
   known->pending.erase(found);
   if (recall.kind == RecallKind::kLocksBroken) {
     drop_if_unused(*known);
@@ -369,7 +373,7 @@ LeaseTable::Withholding LeaseTable::withhold(SessionId session) {
 
 bool LeaseTable::withheld(SessionId session) const {
   const auto found = withheld_.find(session);
-  return found != withheld_.end() && !found->second.expired();
+  return has_lapsed(session) || (found != withheld_.end() && !found->second.expired());
 }
 
 Lease LeaseTable::exclusive_of(SessionId session, InodeId inode) {
@@ -386,12 +390,19 @@ std::optional<LeaseTable::Asked> LeaseTable::take_back(SessionId session, InodeI
   if (!holds(session, inode) || asked_for_all(session, inode)) return std::nullopt;
   Session& known = *find_session(session);
   const RecallKind kind = known.exclusive.contains(inode) ? RecallKind::kExclusive : RecallKind::kContent;
+  if (known.lapsed && kind == RecallKind::kContent) {
+    defer(known, inode, kind);
+    return std::nullopt;
+  }
   return Asked{.session = session, .recall = add_pending(known, 0, kind, inode)};
 }
 
 std::optional<LeaseTable::Asked> LeaseTable::take_back_ignored(SessionId session, InodeId inode) {
   if (holds(session, inode) || asked_for_all(session, inode)) return std::nullopt;
-  return Asked{.session = session, .recall = add_pending(session_of(session), 0, RecallKind::kExclusive, inode)};
+  Session& known = session_of(session);
+  if (!known.lapsed) return Asked{.session = session, .recall = add_pending(known, 0, RecallKind::kExclusive, inode)};
+  defer(known, inode, RecallKind::kContent);
+  return std::nullopt;
 }
 
 bool LeaseTable::reader_pending(InodeId inode) const {
@@ -415,14 +426,21 @@ bool LeaseTable::lower(SessionId session, InodeId inode, bool keep_shared) {
 // ---------------------------------------------------------------- sessions
 
 Result<void> LeaseTable::reclaim(SessionId session, const std::vector<HeldLease>& leases) {
+  const bool lapsed = has_lapsed(session);
   for (const HeldLease& held : leases) {
+    if (shared_of(session) + exclusive_of(session) + deferred_of(session) >= 2 * options_.session_max)
+      return Error(ErrorCode::kConflict, "the session has too many leases");
+    if (lapsed && held.writing)
+      return Error(ErrorCode::kConflict, "it has lapsed while it wrote pages of inode " + to_string(held.inode));
+    if (lapsed && !held.exclusive) {
+      defer(session_of(session), held.inode, RecallKind::kContent);
+      continue;
+    }
     std::optional<SessionId> exclusive = exclusive_holder(held.inode);
     bool conflict = exclusive ? *exclusive != session : held.exclusive && others_share(session, held.inode);
     if (conflict || changing_.contains(held.inode))
       return Error(ErrorCode::kConflict,
                    "inode " + to_string(held.inode) + " is held by another session, or is being changed");
-    if (shared_of(session) + exclusive_of(session) >= 2 * options_.session_max)
-      return Error(ErrorCode::kConflict, "the session has too many leases");
     if (exclusive) continue;
     if (held.exclusive) {
       give_exclusive(session_of(session), held.inode);
@@ -458,6 +476,7 @@ std::vector<ChangeId> LeaseTable::end_session(SessionId session) {
   std::vector<InodeId> exclusive(known->exclusive.begin(), known->exclusive.end());
   for (InodeId inode : exclusive)
     end_exclusive(*known, inode);
+  known->lapsed = false;
   drop_if_unused(*known);
   return complete;
 }
@@ -476,7 +495,7 @@ std::optional<LeaseTable::Asked> LeaseTable::greediest() {
   bool all_full = nearly_full(shared_count_, options_.leases_max);
   Session* most = nullptr;
   for (const std::unique_ptr<Session>& session : sessions_) {
-    if (!session || session->asked_to_give || session->shared.empty()) continue;
+    if (!session || session->asked_to_give || session->lapsed || session->shared.empty()) continue;
     if (!all_full && !nearly_full(session->shared.size(), options_.session_max)) continue;
     if (!most || session->shared.size() > most->shared.size()) most = session.get();
   }
@@ -485,6 +504,82 @@ std::optional<LeaseTable::Asked> LeaseTable::greediest() {
   Recall& recall = add_pending(*most, 0, RecallKind::kGiveBack, InodeId{});
   recall.count = static_cast<uint32_t>(most->shared.size() / kGiveBackPart + 1);
   return Asked{.session = most->id, .recall = recall};
+}
+
+// ---------------------------------------------------------------- lapses
+
+// A lease whose attributes have changed stays in the table, so that a later change of its content is noticed.
+void LeaseTable::defer(Session& session, InodeId inode, RecallKind kind, bool owner_changes) {
+  Missed missed = owner_changes ? Missed::kOwner : Missed::kAttributes;
+  if (kind != RecallKind::kAttributes && kind != RecallKind::kReader) {
+    missed = Missed::kEverything;
+    remove_shared(session, inode);
+  }
+  Missed& noted = session.deferred[inode];
+  noted = std::max(noted, missed);
+}
+
+bool LeaseTable::is_awaited(const Session& session, const Pending& pending) {
+  return pending.recall.kind == RecallKind::kLocksBroken || session.exclusive.contains(pending.recall.inode);
+}
+
+LeaseTable::Lapsed LeaseTable::lapse(SessionId session, const std::set<InodeId>& writing) {
+  Session& known = session_of(session);
+  Lapsed result;
+  if (std::exchange(known.lapsed, true)) return result;
+  known.asked_to_give = false;
+  std::erase_if(known.pending, [&](const auto& entry) {
+    const auto& [sequence, pending] = entry;
+    const Recall& recall = pending.recall;
+    if (is_awaited(known, pending) || writing.contains(recall.inode)) return false;
+    if (recall.kind != RecallKind::kGiveBack) defer(known, recall.inode, recall.kind, recall.owner_changes);
+    result.deferred.push_back(sequence);
+    if (const ChangeId change = one_less_pending(pending.change)) result.complete.push_back(change);
+    return true;
+  });
+  return result;
+}
+
+bool LeaseTable::has_lapsed(SessionId session) const {
+  const Session* known = find_session(session);
+  return known && known->lapsed;
+}
+
+InodeId LeaseTable::awaited_from(SessionId session) const {
+  const Session* known = find_session(session);
+  if (!known) return {};
+  const auto found =
+      std::ranges::find_if(known->pending, [&](const auto& entry) { return is_awaited(*known, entry.second); });
+  return found == known->pending.end() ? InodeId() : found->second.recall.inode;
+}
+
+std::vector<LeaseTable::Asked> LeaseTable::ask_deferred(SessionId session, size_t count) {
+  std::vector<Asked> asked;
+  Session* known = find_session(session);
+  while (known && !known->deferred.empty() && known->deferred_pending < count) {
+    const auto [inode, missed] = *known->deferred.begin();
+    known->deferred.erase(known->deferred.begin());
+    const RecallKind kind = missed == Missed::kEverything ? RecallKind::kContent : RecallKind::kAttributes;
+    Recall& recall = add_pending(*known, 0, kind, inode);
+    recall.owner_changes = missed == Missed::kOwner;
+    known->pending.at(recall.sequence).was_deferred = true;
+    ++known->deferred_pending;
+    asked.push_back({.session = session, .recall = recall});
+  }
+  return asked;
+}
+
+size_t LeaseTable::deferred_of(SessionId session) const {
+  const Session* known = find_session(session);
+  return known ? known->deferred.size() + known->deferred_pending : 0;
+}
+
+void LeaseTable::resume(SessionId session) {
+  CHECK(deferred_of(session) == 0);
+  Session* known = find_session(session);
+  if (!known) return;
+  known->lapsed = false;
+  drop_if_unused(*known);
 }
 
 // ---------------------------------------------------------------- diagnosis and metrics

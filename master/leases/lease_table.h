@@ -70,6 +70,7 @@ class LeaseTable {
   // - any session is changing the inode or may have changed it since `mark`; the end of an exclusive lease counts too
   // - another session holds the inode exclusively, or `mark` belongs to another term
   // - this session has an unanswered recall of it: the answer must not remove a lease that was granted later
+  // - this session has lapsed, unless it has the exclusive lease
   // - a limit is reached, unless the session already has a lease on the inode
   // - `may_hold` is false: the session is not a mount, or the caller cannot rely on what it has read
   //
@@ -135,7 +136,7 @@ class LeaseTable {
   // session has created the inode in a journal, and already relies on the lease, so it is not withheld.
   Lease make_exclusive_new(SessionId session, InodeId inode, bool used = false);
   // The session gets no further exclusive leases while the result exists. So a write-back of all its changes can end
-  // although its programs keep writing. The result may outlive the table.
+  // although its programs keep writing. The result may outlive the table. A lapsed session is withheld(), too.
   using Withholding = std::shared_ptr<const SessionId>;
   [[nodiscard]] Withholding withhold(SessionId session);
   bool withheld(SessionId session) const;
@@ -175,6 +176,25 @@ class LeaseTable {
   // the next largest. Call this regularly.
   std::optional<Asked> greediest();
 
+  // ---- lapses (docs/decisions/066-lapses.md)
+  // From now on, the session trusts no lease. So the recalls of its shared leases are deferred, at most one per inode,
+  // and no change waits for them. This includes the pending ones, except those of the inodes in `writing`. The session
+  // gets no new lease, and each shared lease that it reports counts as changed.
+  struct Lapsed {
+    std::vector<uint64_t> deferred;  // the numbers of the recalls that are no longer pending
+    std::vector<ChangeId> complete;  // the changes for which these were the last ones missing
+  };
+  Lapsed lapse(SessionId session, const std::set<InodeId>& writing);
+  bool has_lapsed(SessionId session) const;
+  // The inode of a pending recall that lapse() would not defer, or 0.
+  InodeId awaited_from(SessionId session) const;
+  // Makes deferred recalls pending, until `count` of them are. Returns the new ones.
+  std::vector<Asked> ask_deferred(SessionId session, size_t count);
+  // The deferred recalls that have no answer, whether pending or not.
+  size_t deferred_of(SessionId session) const;
+  // Ends the lapse. deferred_of() must be 0.
+  void resume(SessionId session);
+
   // ---- diagnosis and metrics
   struct Holder {
     SessionId session;
@@ -207,7 +227,10 @@ class LeaseTable {
   struct Pending {
     Recall recall;
     ChangeId change = 0;  // 0 if it belongs to no change
+    bool was_deferred = false;
   };
+  // What a deferred recall makes the session drop. Each includes those before it. kEverything also stands for names.
+  enum class Missed : uint8_t { kAttributes, kOwner, kEverything };
   struct Session {
     SessionId id;
     uint32_t number = 0;  // index in sessions_, also used in lists_
@@ -215,8 +238,11 @@ class LeaseTable {
     std::set<InodeId> exclusive;
     std::map<uint64_t, Pending> pending;
     bool asked_to_give = false;
+    bool lapsed = false;
+    std::map<InodeId, Missed> deferred;  // not pending yet
+    size_t deferred_pending = 0;
 
-    bool unused() const { return shared.empty() && exclusive.empty() && pending.empty(); }
+    bool unused() const { return shared.empty() && exclusive.empty() && pending.empty() && !lapsed; }
   };
   struct Change {
     SessionId by;
@@ -257,6 +283,8 @@ class LeaseTable {
   void ask_sharer(Change& change, ChangeId id, size_t index, SessionId holder, std::vector<Asked>& out);
   void ask_exclusive_holder(Change& change, ChangeId id, size_t index, SessionId holder, std::vector<Asked>& out);
   ChangeId one_less_pending(ChangeId change);
+  void defer(Session& session, InodeId inode, RecallKind kind, bool owner_changes = false);
+  static bool is_awaited(const Session& session, const Pending& pending);
 
   LeaseTableOptions options_;
   uint64_t term_ = 0;

@@ -7,7 +7,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <unordered_map>
+#include <utility>
 
 #include "common/base/ids.h"
 #include "master/leases/lease_table.h"
@@ -19,8 +21,11 @@ inline constexpr uint32_t kUnwatchMs = 60'000;
 class UnheldFiles {
  public:
   // `leases` must outlive it.
-  explicit UnheldFiles(const LeaseTable& leases, size_t watched_max = 1'000'000)
-      : leases_(leases), watched_max_(watched_max) {}
+  UnheldFiles(const LeaseTable& leases, std::function<bool(SessionId)> has_reported, size_t watched_max = 1'000'000)
+      : leases_(leases), has_reported_(std::move(has_reported)), watched_max_(watched_max) {}
+
+  // If not, the session may have exclusive leases that this leader does not know.
+  bool has_reported(SessionId session) const { return has_reported_(session); }
 
   // Returns the start of the measurement: the first call that found the file without an exclusive holder. Returns
   // now_ms while a session holds the file exclusively, and for further files while `watched_max` files are watched.
@@ -37,6 +42,7 @@ class UnheldFiles {
     uint64_t asked_ms = 0;
   };
   const LeaseTable& leases_;
+  std::function<bool(SessionId)> has_reported_;
   size_t watched_max_;
   std::unordered_map<InodeId, Watched> watched_;
 };

@@ -59,7 +59,9 @@ struct RaiseLevel {
 struct RotateKeys { CapabilityKey key; };
 // Proposed every second while sessions exist, and more often while Machine::work_pending(). Advances log time, ends
 // expired sessions, and does a limited part of the work that removals, large truncates and ended sessions have left.
-struct Tick {};
+struct Tick {
+  uint64_t grace_ms = 0;  // sessions with an owner expire only after so long; 0 before apply level 13
+};
 // From now on, sealing gives a chunk a random mark, which disk caches need (docs/decisions/030-disk-cache.md). Not an
 // error if it is repeated.
 struct MarkSeals {};
@@ -79,6 +81,26 @@ struct RenewSessions { std::vector<SessionId> sessions; };       // -> RenewSess
 // garbage, and the chunks that it left open must be recovered (Machine::ended_sessions). Not an error if the session
 // does not exist.
 struct EndSession { SessionId session; };
+inline constexpr uint64_t kSessionsMax = 65536;
+
+// The client that uses a session. A new leader needs it for revocations and exports while the client is silent.
+struct SessionOwner {
+  std::string certificate;  // its name; empty without TLS
+  std::string peer;         // the address of a connection, with the port
+  uint8_t role = 0;         // PeerRole
+
+  std::string host() const { return peer.substr(0, peer.rfind(':')); }
+};
+// Only sessions with an owner can lapse. kSessionEnded if there is no such session, here and for SetLapsed.
+struct SetSessionOwner {
+  SessionId session;
+  SessionOwner owner;
+};
+// A lapsed session has no time, so it trusts no lease (master/sessions/lapses.h). Clearing the lapse renews it.
+struct SetLapsed {
+  SessionId session;
+  bool lapsed = false;
+};
 
 // ---------------------------------------------------------------- chunkservers
 
@@ -496,7 +518,7 @@ using CommandVariant =
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
                  AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences, NoteEvents, DropKeptFile,
-                 TakeCensus, KeepRemovedSettings, UnlockSnapshots, RaiseLevel>;
+                 TakeCensus, KeepRemovedSettings, UnlockSnapshots, RaiseLevel, SetSessionOwner, SetLapsed>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

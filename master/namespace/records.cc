@@ -18,6 +18,8 @@ namespace {
 constexpr uint8_t kSharedChunkFormat = 2;
 // Session records with inode numbers after the fields of version 1.
 constexpr uint8_t kJournalSessionFormat = 2;
+// Session records with an owner.
+constexpr uint8_t kOwnedSessionFormat = 3;
 // Inode records and counters with reservations after the fields of version 1.
 constexpr uint8_t kReservedFormat = 2;
 // Inode records with `writer_ahead`, and the fields of version 2. Masters that do not know it must refuse them, or they
@@ -244,13 +246,19 @@ static void visit(auto& io, SessionRecord& v, uint8_t format) {
   io.implied(v.keeps_journal, format == kJournalSessionFormat);
   io(v.host, v.mountpoint, v.program, v.opened_ms, v.renewed_ms, v.first_unacknowledged, v.highest_sequence);
   io.fixed(v.ended, v.cleaned);
+  if (format == kOwnedSessionFormat) {
+    SessionOwner& owner = v.owner ? *v.owner : v.owner.emplace();
+    io(owner.certificate, owner.peer);
+    io.fixed(owner.role, v.lapsed, v.keeps_journal);
+  }
   if (v.keeps_journal) visit_numbers(io, v.numbers);
 }
 std::string encode(const SessionRecord& r) {
+  if (r.owner) return encode_record(r, kOwnedSessionFormat, 128);
   return encode_record(r, r.keeps_journal ? kJournalSessionFormat : kFormat, 96);
 }
 Result<void> decode(std::string_view bytes, SessionRecord& r) {
-  return decode_record(bytes, r, "session record", kJournalSessionFormat);
+  return decode_record(bytes, r, "session record", kOwnedSessionFormat);
 }
 
 static void visit(auto& io, ServerRecord& v, uint8_t format) {

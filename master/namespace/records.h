@@ -172,6 +172,8 @@ struct SessionRecord {
   // changes there later.
   bool keeps_journal = false;
   InodeNumbers numbers;  // not used yet; void once the session has ended
+  std::optional<SessionOwner> owner = {};
+  bool lapsed = false;  // only with an owner
 };
 
 struct ServerRecord {

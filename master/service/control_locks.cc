@@ -1,5 +1,6 @@
 // ControlService: shows what blocks a file: locks, leases, and operations under way.
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "common/base/log.h"
@@ -45,11 +46,14 @@ Task<Result<ListLocksReply>> ControlService::list_locks(ListLocksRequest request
   Result<void> allowed = co_await may_see(request.inode, rpc);
   if (!allowed) co_return allowed.error();
   std::vector<InodeId> inodes{request.inode};
-  if (request.inode) {
+  // Asking a silent mount would end its session. So the list lacks the locks that only this mount knows.
+  const bool is_silent = lapses_.has_lapsed(leases_.exclusive_holder(request.inode).value_or(SessionId())) ||
+                         (!sessions_.all_reclaimed() && sessions_.unreported().only_lapsed());
+  if (request.inode && !is_silent) {
     LockRequests::Interest interest = locks_.interest(request.inode, SessionId());
     Result<void> gathered = co_await gather_locks(request.inode, rpc.deadline);
     if (!gathered) co_return gathered.error();
-  } else {
+  } else if (!request.inode) {
     inodes = core_.machine().locked_inodes(InodeId(), kLocksMax);
     std::vector<InodeId> waited_for = locks_.waited_for();
     inodes.insert(inodes.end(), waited_for.begin(), waited_for.end());
@@ -86,6 +90,12 @@ Task<Result<BreakLocksReply>> ControlService::break_locks(BreakLocksRequest requ
   const InodeLocks before = core_.machine().locks(request.inode);
   std::ranges::for_each(before.all(), add);
   if (sessions.empty()) co_return reply;
+  reply.sessions = names_of(sessions);
+  // Only a recall tells a mount of this, and a new leader would not repeat it. So silent holders end first.
+  for (SessionId session : sessions) {
+    const Result<void> gone = co_await lapses_.wait_gone(session, "an administrator broke its locks", rpc.deadline);
+    if (!gone) co_return gone.error();
+  }
   // Inform the sessions before logging this: each then removes its own locks, even if another master leads by then.
   const auto tell = [&](SessionId session) {
     if (sessions_.check(session)) recalls_.locks_broken(session, request.inode);
@@ -105,10 +115,11 @@ Task<Result<BreakLocksReply>> ControlService::break_locks(BreakLocksRequest requ
     // Sessions that have got a lock in the meantime must be informed, too.
     for (const FileLock& lock : broken->locks) {
       if (!was_there(lock)) add(lock);
+      if (std::ranges::count(reply.sessions, lock.session, &SessionName::session) == 0)
+        std::ranges::move(names_of({lock.session}), std::back_inserter(reply.sessions));
       if (recalls_.unanswered_for(lock.session, request.inode) == Duration::zero()) tell(lock.session);
     }
   }
-  reply.sessions = names_of(sessions);
   log_warning("master.locks_broken", "inode={} locks={}", request.inode, reply.locks.size());
   locks_.changed(request.inode);
   co_return reply;

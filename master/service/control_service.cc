@@ -14,6 +14,8 @@ namespace cairn {
 namespace {
 constexpr int kLooksMax = 5;
 constexpr Duration kBeforeLookingAgain = std::chrono::milliseconds(300);
+constexpr size_t kSilentListedMax = 20;
+constexpr size_t kLockedCountedMax = 100'000;  // counted on the loop
 constexpr uint32_t kInfoChunksMax = 4096;
 // Limits the sessions in one answer. Its other parts need space, too: a thousand chunkservers take 250 KB.
 constexpr size_t kSessionsBytesMax = kMaxMessageBytes / 2;
@@ -34,6 +36,7 @@ ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept&
       leases_(kept.leases),
       open_files_(kept.open_files),
       recalls_(kept.recalls),
+      lapses_(kept.lapses),
       locks_(kept.locks),
       sessions_(sessions),
       trees_(trees),
@@ -175,6 +178,7 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   if (const std::optional<Duration> age = chunks_.overview().backup_age())
     reply.backup_age_ms = std::max<uint64_t>(static_cast<uint64_t>(*age / 1ms), 1);
   add_sessions(reply, request);
+  add_silent_mounts(reply);
   reply.mirrors = std::move(mirrors);
   certificates_.add_to(reply);
   std::vector<Warning> warnings = warnings_.warnings();
@@ -202,21 +206,40 @@ void ControlService::add_sessions(StatusReply& reply, const StatusRequest& reque
       reply.more_sessions = true;
       continue;
     }
-    SessionStatus session;
-    session.session = entry.id;
-    session.host = entry.session.host;
-    session.mountpoint = entry.session.mountpoint;
-    session.program = entry.session.program;
-    session.restarts = sessions_.restarts().of(entry.id);
-    if (!session.restarts.program.empty()) session.program = session.restarts.program;
-    session.domain = sessions_.domain_of(entry.id);
+    const SessionStatus& session = reply.sessions.emplace_back(status_of(entry.id, entry.session));
     bytes += session.restarts.reason.size() + 2 * session.restarts.program.size() + session.domain.size();
-    session.idle_ms = reply.log_time_ms - std::min(reply.log_time_ms, entry.session.renewed_ms);
-    session.open_files = open_files_.count(entry.id);
-    session.shared_leases = leases_.shared_of(entry.id);
-    session.exclusive_leases = leases_.exclusive_of(entry.id);
-    session.unanswered_recalls = leases_.pending_of(entry.id);
-    reply.sessions.push_back(std::move(session));
+  }
+}
+
+SessionStatus ControlService::status_of(SessionId id, const SessionRecord& record) const {
+  SessionStatus session;
+  session.session = id;
+  session.host = record.host;
+  session.mountpoint = record.mountpoint;
+  session.restarts = sessions_.restarts().of(id);
+  session.program = session.restarts.program.empty() ? record.program : session.restarts.program;
+  session.domain = sessions_.domain_of(id);
+  session.idle_ms = core_.log_time_ms() - std::min(core_.log_time_ms(), record.renewed_ms);
+  session.open_files = open_files_.count(id);
+  session.shared_leases = leases_.shared_of(id);
+  session.exclusive_leases = leases_.exclusive_of(id);
+  session.unanswered_recalls = leases_.pending_of(id);
+  session.lapsed = record.lapsed;
+  return session;
+}
+
+void ControlService::add_silent_mounts(StatusReply& reply) const {
+  reply.silent_total = lapses_.silent().size();
+  for (const SessionId id : lapses_.silent()) {
+    const Result<SessionRecord> record = core_.machine().session(id);
+    if (record) reply.silent_mounts.push_back(status_of(id, *record));
+    if (reply.silent_mounts.size() == kSilentListedMax) break;
+  }
+  if (reply.silent_mounts.empty()) return;
+  for (const InodeId inode : core_.machine().locked_inodes(InodeId(), kLockedCountedMax)) {
+    const InodeLocks locks = core_.machine().locks(inode);
+    for (SessionStatus& mount : reply.silent_mounts)
+      mount.locked_files += std::ranges::count(locks.all(), mount.session, &FileLock::session) > 0;
   }
 }
 

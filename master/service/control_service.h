@@ -47,6 +47,8 @@ class ControlService {
   Task<Result<void>> may_see(InodeId inode, const RpcRequest& rpc);
   // Adds a page of sessions, as the request specifies.
   void add_sessions(StatusReply& reply, const StatusRequest& request) const;
+  void add_silent_mounts(StatusReply& reply) const;
+  SessionStatus status_of(SessionId id, const SessionRecord& record) const;
 
   // ---- control_locks.cc
   Task<Result<ListLocksReply>> list_locks(ListLocksRequest request, RpcRequest rpc);
@@ -62,6 +64,7 @@ class ControlService {
   const LeaseTable& leases_;
   const OpenFiles& open_files_;
   Recalls& recalls_;
+  Lapses& lapses_;
   LockRequests& locks_;
   Sessions& sessions_;
   Trees& trees_;

@@ -15,7 +15,7 @@ namespace cairn {
 // Everything that exists only for one term. Each member may use those above it. Constructors start no jobs.
 struct Leadership::Leader {
   Leader(Leadership& owner, MasterCore& core, const MasterSettings& settings)
-      : kept(core, {.leases_max = settings.leases_max}),
+      : kept(core, {.leases_max = settings.leases_max}, settings.session_grace),
         sessions(core, kept),
         chunks(core, owner.connections_, kept.unheld, kept.nearness, settings.chunks,
                [this] { return sessions.older_mount(); }),
@@ -72,7 +72,7 @@ void Leadership::begin_term() {
   CHECK(!leader_);
   leader_ = std::make_unique<Leader>(*this, core_, settings_);
   core_.set_serving(true);
-  leader_->sessions.start();
+  leader_->sessions.start([&events = leader_->events](std::string text) { events.record_need(std::move(text)); });
   leader_->chunks.start();
   leader_->trees.start();
   leader_->events.start();

@@ -31,6 +31,7 @@ struct MasterSettings {
   uint8_t default_goal = 3;
   uint8_t default_min_copies = 2;
   Duration session_time = std::chrono::seconds(10);
+  Duration session_grace = std::chrono::hours(1);  // for silent mounts; 0: no session lapses
   Duration delete_grace = std::chrono::seconds(60);
   Duration certificate_warning = std::chrono::days(30);  // before a certificate ends
   Duration snapshot_lock_max{};                          // 0: snapshots cannot be locked

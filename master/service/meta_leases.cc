@@ -12,7 +12,9 @@ namespace {
 // Readers of a file wait at least so long for data that a dead writer had made durable but not committed.
 constexpr Duration kRecoveryWait = std::chrono::seconds(3);
 
-Error exports_are_changing() {
+Error withheld_from(const LeaseTable& leases, SessionId session) {
+  if (leases.has_lapsed(session))
+    return {ErrorCode::kOverload, "this mount was silent, and still has recalls to answer"};
   return {ErrorCode::kOverload, "the exports of this mount are changing"};
 }
 }  // namespace
@@ -186,7 +188,7 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
     if (!able) co_return able.error();
     if (!all_lend(inode)) co_return Error(ErrorCode::kNotSupported, "a mount of version 0.1.0 uses this directory");
   }
-  if (leases_.withheld(session)) co_return exports_are_changing();  // before other mounts lose their leases
+  if (leases_.withheld(session)) co_return withheld_from(leases_, session);  // before other mounts lose their leases
   Recalls::Change change = recalls_.begin(session, {{.inode = inode, .kind = RecallKind::kExclusive, .name = {}}});
   Result<void> asked = co_await recalls_.ask_all(change.id(), deadline);
   if (!asked) co_return asked.error();
@@ -202,7 +204,7 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
   able = sessions_.check(session);
   if (!able) co_return able.error();
   Lease lease = leases_.make_exclusive(change.id(), session, inode);
-  if (lease.duration_ms == 0 && leases_.withheld(session)) co_return exports_are_changing();
+  if (lease.duration_ms == 0 && leases_.withheld(session)) co_return withheld_from(leases_, session);
   if (lease.duration_ms == 0) co_return Error(ErrorCode::kOverload, "this mount has too many exclusive leases");
   unheld_.taken(inode);
   if (turn) turns_.began(inode);

@@ -32,6 +32,11 @@ Task<Result<MutationReply>> MetaLocks::change(MutateRequest request, TimePoint d
   Result<void> able;
   if (may_conflict()) able = co_await sessions_.wait_reclaimed(deadline);
   if (able && may_conflict()) able = co_await prepare(session, inode, interest, deadline);
+  if (const auto* set = std::get_if<SetLockOp>(&request.op); set && able) {
+    FileLock wanted = set->lock;
+    wanted.session = session;
+    able = co_await locks_.need_silent_holders(inode, std::move(wanted), deadline);
+  }
   if (!able) co_return able.error();
   clear_fields_unknown_to_group(core_, request.op);
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(std::move(request), what.frees_space);
@@ -49,6 +54,7 @@ Task<Result<TestLockReply>> MetaLocks::test(TestLockRequest request, TimePoint d
   if (!able) co_return able.error();
   request.lock.session = request.session;
   Result<void> right = check_lock(request.lock);
+  if (right) right = co_await locks_.need_silent_holders(request.inode, request.lock, deadline);
   if (!right) co_return right.error();
   auto ask = [inode = request.inode](Machine& machine, ReadMode) -> Result<InodeLocks> { return machine.locks(inode); };
   Result<InodeLocks> locks = co_await core_.read(ask);

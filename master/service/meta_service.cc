@@ -154,7 +154,7 @@ Task<Result<OpenSessionReply>> MetaService::open_session(OpenSessionRequest requ
   const ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
   Result<void> comes = client ? ClientRights::may_come(*client, *rpc.connection) : Result<void>();
   if (!comes) co_return comes.error();
-  Result<OpenSessionReply> reply = co_await sessions_.open(std::move(request));
+  Result<OpenSessionReply> reply = co_await sessions_.open(std::move(request), rpc.connection);
   if (reply && client) tell_who(*client, *reply);
   if (reply) reply->has_rate_limits = has_rate_limits(core_.machine(), *rpc.connection);
   co_return reply;
@@ -535,7 +535,7 @@ Task<Result<AttributesReply>> MetaService::open(OpenRequest request, RpcRequest 
   Result<void> removed = co_await removals_.wait_over(request.inode, rpc.deadline);
   if (!removed) co_return removed.error();
   // A new leader learns what is open when the sessions report it.
-  const bool was_open = open_files_.has(request.session, request.inode) || !sessions_.all_reclaimed();
+  const bool was_open = open_files_.has(request.session, request.inode) || !sessions_.has_said(request.session);
   open_files_.open(request.session, request.inode);
   // Otherwise this session could still be among the holders below, and be removed from them just afterwards.
   Result<void> closed = co_await wait_closed(request.session, request.inode, rpc.deadline);

@@ -83,7 +83,7 @@ void add_cluster_keys(ConfigScheme& scheme, Settings& s) {
                  "Number of chunkservers that the cluster is planned for; 0: unknown.");
   scheme.duration("cluster.session_time", &s.master.session_time,
                   {.min = std::chrono::seconds(2), .max = std::chrono::minutes(10)},
-                  "A client's session ends after this long without contact.");
+                  "After this long without contact, a mount's session lapses, and others can take what it holds.");
   scheme.duration("cluster.delete_grace", &s.master.delete_grace, {.max = std::chrono::hours(24 * 30)},
                   "How long chunkservers keep the data of deleted chunks.");
   scheme.section("limits", "Limits of the cluster. Use the same values on all masters.");
@@ -91,6 +91,9 @@ void add_cluster_keys(ConfigScheme& scheme, Settings& s) {
                  "Maximum number of inodes (files, directories, links and others). Creating more fails with ENOSPC.");
   scheme.size("limits.change_lists", &s.master.change_lists_bytes, {},
               "Space for all lists of changes together: the sum of their --max. Existing lists keep their size.");
+  scheme.duration("limits.session_grace", &s.master.session_grace, {.max = std::chrono::hours(24 * 7)},
+                  "A silent mount keeps its locks and unsynced data for this long, unless they are needed. 0: only for "
+                  "cluster.session_time.");
   scheme.section("snapshots", "Locked snapshots. Use the same value on all masters.");
   scheme.duration("snapshots.lock_max", &s.master.snapshot_lock_max, {.max = std::chrono::hours(24 * 3650)},
                   "Longest lock that administrators can set, such as 90d; 0: none. Existing locks keep their end.");

@@ -1,6 +1,7 @@
 # Sessions of clients, recalls of their leases, and requests that wait for locks.
 cairn_library(master_sessions
   SOURCES
+    lapses.cc
     lock_requests.cc
     name_turns.cc
     recalls.cc
@@ -8,7 +9,9 @@ cairn_library(master_sessions
     removals.cc
     restart_reports.cc
     sessions.cc
+    silent_holdings.cc
     tree_scope.cc
+    unreported.cc
     writers.cc
   DEPS cairn::master_activity cairn::master_core cairn::master_leases cairn::master_nearness cairn::locks
     cairn::proto cairn::runtime cairn::base)

@@ -1,6 +1,8 @@
 #include "master/sessions/lock_requests.h"
 
 #include <algorithm>
+#include <optional>
+#include <string>
 
 namespace cairn {
 
@@ -11,11 +13,16 @@ constexpr Duration kMargin = std::chrono::milliseconds(500);  // before the requ
 constexpr size_t kLockWaitsMax = 4096;
 // By then, a client that was woken has set its lock, or will not. The next ones may try.
 constexpr Duration kLookAgain = std::chrono::seconds(1);
+
+std::string lock_was_needed(InodeId inode) {
+  return "another mount needed its lock on inode " + to_string(inode);
+}
 }  // namespace
 
-LockRequests::LockRequests(MasterCore& core, Recalls& recalls)
+LockRequests::LockRequests(MasterCore& core, Recalls& recalls, Lapses& lapses)
     : core_(core),
       recalls_(recalls),
+      lapses_(lapses),
       waiting_(core.world().metrics().gauge("cairn_master_locks_waited_for", "Requests that wait for a lock.")),
       deadlocks_(core.world().metrics().counter("cairn_master_lock_deadlocks_total",
                                                 "Lock requests that were refused because of a deadlock.")),
@@ -61,9 +68,29 @@ Task<Result<void>> LockRequests::wait_in_queue(InodeId inode, LockWaits::Id id, 
     deadlocks_.add();
     co_return Error(ErrorCode::kDeadlock, "the lock's owner is waiting for the caller");
   }
+  need_awaited_holders(inode);
   std::vector<LockWaits::Id> free = waits_.free_now(inode, core_.machine().locks(inode));
   if (std::ranges::find(free, id) == free.end()) (void)co_await wake->wait_until(core_.world().clock(), until);
   co_return Result<void>();
+}
+
+Task<Result<void>> LockRequests::need_silent_holders(InodeId inode, FileLock wanted, TimePoint deadline) {
+  Result<void> gone;
+  while (gone && !lapses_.silent().empty() && wanted.mode != LockMode::kUnlock && check_lock(wanted)) {
+    const std::optional<FileLock> conflict = core_.machine().locks(inode).conflict(wanted);
+    if (!conflict || !lapses_.is_silent(conflict->session)) break;
+    gone = co_await lapses_.wait_gone(conflict->session, lock_was_needed(inode), deadline);
+  }
+  co_return gone;
+}
+
+void LockRequests::need_awaited_holders(InodeId inode) {
+  if (lapses_.silent().empty()) return;
+  const InodeLocks locks = core_.machine().locks(inode);
+  for (const FileLock& wanted : waits_.of_inode(inode)) {
+    if (const std::optional<FileLock> conflict = locks.conflict(wanted))
+      lapses_.need(conflict->session, lock_was_needed(inode));
+  }
 }
 
 void LockRequests::let_go(LockWaits::Id id) {
@@ -88,6 +115,7 @@ void LockRequests::changed(InodeId inode) {
   std::vector<LockWaits::Id> free = waits_.free_now(inode, core_.machine().locks(inode));
   for (LockWaits::Id id : free)
     let_go(id);
+  need_awaited_holders(inode);
   if (!free.empty() && looking_again_.insert(inode).second) tasks_.spawn(look_again(inode));
 }
 
@@ -97,7 +125,7 @@ Task<void> LockRequests::look_again(InodeId inode) {
   changed(inode);
 }
 
-void LockRequests::session_ended(SessionId session) {
+void LockRequests::drop_waits(SessionId session) {
   std::vector<LockWaits::Id> gone;
   for (const auto& [number, id] : numbers_) {
     if (number.first == session) gone.push_back(id);

@@ -15,13 +15,14 @@
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 #include "master/core/core.h"
+#include "master/sessions/lapses.h"
 #include "master/sessions/recalls.h"
 
 namespace cairn {
 
 class LockRequests {
  public:
-  LockRequests(MasterCore& core, Recalls& recalls);
+  LockRequests(MasterCore& core, Recalls& recalls, Lapses& lapses);
   ~LockRequests() { waiting_.set(0); }
 
   using Interests = std::multiset<std::pair<InodeId, SessionId>>;
@@ -42,20 +43,26 @@ class LockRequests {
   Task<Result<WaitLockReply>> wait(WaitLockRequest request, TimePoint deadline);
   void cancel(const CancelWaitRequest& request);
 
+  // Ends the silent sessions whose locks conflict with `wanted`, and waits until they have ended or returned.
+  Task<Result<void>> need_silent_holders(InodeId inode, FileLock wanted, TimePoint deadline);
+
   // Call this when the inode's locks have changed.
   void changed(InodeId inode);
-  void session_ended(SessionId session);
+  // For a session that has ended, fallen silent, or got a new process. Looks at all other waits again.
+  void drop_waits(SessionId session);
 
   std::vector<FileLock> waiting(InodeId inode) const { return waits_.of_inode(inode); }  // in the order of the queue
   std::vector<InodeId> waited_for() const { return waits_.inodes(); }
 
  private:
   Task<Result<void>> wait_in_queue(InodeId inode, LockWaits::Id id, std::shared_ptr<Condition> wake, TimePoint until);
+  void need_awaited_holders(InodeId inode);
   void let_go(LockWaits::Id id);
   Task<void> look_again(InodeId inode);
 
   MasterCore& core_;
   Recalls& recalls_;
+  Lapses& lapses_;
   LockWaits waits_;
   std::map<LockWaits::Id, std::shared_ptr<Condition>> waiters_;  // shared with the requests that wait
   std::map<std::pair<SessionId, uint64_t>, LockWaits::Id> numbers_;

@@ -30,6 +30,11 @@ constexpr std::pair<RecallKind, const char*> kRecallLabels[] = {
 };
 }  // namespace
 
+std::string mount_name(const Machine& machine, SessionId session) {
+  const Result<SessionRecord> record = machine.session(session);
+  return record ? record->host + ":" + record->mountpoint : "session " + to_string(session);
+}
+
 Recalls::Recalls(MasterCore& core, LeaseTable& table)
     : core_(core),
       table_(table),
@@ -50,10 +55,12 @@ Recalls::Recalls(MasterCore& core, LeaseTable& table)
   }
 }
 
-void Recalls::start(const std::vector<SessionId>& sessions) {
-  TimePoint until = core_.world().clock().now() + session_time();
-  for (SessionId session : sessions)
-    told_of(session)->valid_until = until;
+void Recalls::start(Hooks hooks) {
+  hooks_ = std::move(hooks);
+  const TimePoint until = core_.world().clock().now() + session_time();
+  for (const SessionEntry& entry : core_.machine().sessions()) {
+    if (!entry.session.ended && !entry.session.lapsed) told_of(entry.id)->valid_until = until;
+  }
   tasks_.spawn(run());
 }
 
@@ -68,9 +75,7 @@ std::shared_ptr<Recalls::Told> Recalls::told_of(SessionId session) {
 }
 
 Causes::Name Recalls::name_of(SessionId session) const {
-  const Result<SessionRecord> record = core_.machine().session(session);
-  return std::make_shared<std::string>(record ? record->host + ":" + record->mountpoint
-                                              : "session " + to_string(session));
+  return std::make_shared<std::string>(mount_name(core_.machine(), session));
 }
 
 Causes::Id Recalls::recall_ended(Causes::Name mount, TimePoint asked) const {
@@ -158,6 +163,7 @@ void Recalls::tell(const std::vector<LeaseTable::Asked>& asked) {
     told->asked.emplace(one.recall.sequence, now);
     told->wake.notify_all();
     unanswered_.insert(one.session);
+    if (table_.has_lapsed(one.session)) hooks_.need(one.session, one.recall.inode);
   }
 }
 
@@ -259,6 +265,8 @@ Task<Result<void>> Recalls::wait_own(SessionId session, InodeId inode, TimePoint
 
 Task<Result<void>> Recalls::wait_page_slot(SessionId session, InodeId inode, TimePoint deadline) {
   for (;;) {
+    if (table_.has_lapsed(session) && table_.exclusive_holder(inode) != session)
+      co_return Error(ErrorCode::kIo, "another mount changed inode " + to_string(inode) + " while this one was silent");
     if (!table_.asked_for_all(session, inode))
       co_return Error(ErrorCode::kWait, "inode " + to_string(inode) + " is not being recalled from this session");
     std::erase_if(page_slots_, [this](const auto& slot) { return !table_.asked_for_all(slot.second, slot.first); });
@@ -295,7 +303,7 @@ void Recalls::invalidate(SessionId by, std::vector<InodeId> inodes) {
 }
 
 Task<void> Recalls::invalidate_when_known(SessionId by, std::vector<InodeId> inodes) {
-  while (!all_known_())
+  while (!hooks_.all_known())
     (void)co_await tasks_.sleep_for(kLookPeriod);
   std::vector<Touched> touched;
   for (InodeId inode : inodes)
@@ -359,6 +367,56 @@ void Recalls::end_leases(SessionId session, Causes::Name name) {
   lowered_.notify_all();
 }
 
+// ---------------------------------------------------------------- lapses
+
+bool Recalls::time_is_over(SessionId session) const {
+  const auto told = told_.find(session);
+  return told == told_.end() || told->second->valid_until <= core_.world().clock().now();
+}
+
+std::set<InodeId> Recalls::page_slots_of(SessionId session) const {
+  std::set<InodeId> inodes;
+  for (const auto& [inode, holder] : page_slots_) {
+    if (holder == session && table_.asked_for_all(session, inode)) inodes.insert(inode);
+  }
+  return inodes;
+}
+
+// A session with a page slot may have written to the chunks, like one with an exclusive lease.
+InodeId Recalls::awaited_from(SessionId session) const {
+  if (!unanswered_.contains(session)) return {};
+  const std::set<InodeId> writing = page_slots_of(session);
+  return writing.empty() ? table_.awaited_from(session) : *writing.begin();
+}
+
+void Recalls::lapse(SessionId session) {
+  const std::shared_ptr<Told> told = told_of(session);
+  const Causes::Scope cause(core_.world().executor().causes(), recall_ended(name_of(session), TimePoint()));
+  const std::set<InodeId> writing = page_slots_of(session);
+  std::erase_if(page_slots_, [&](const auto& slot) { return slot.second == session && !writing.contains(slot.first); });
+  const LeaseTable::Lapsed lapsed = table_.lapse(session, writing);
+  for (const uint64_t sequence : lapsed.deferred)
+    told->asked.erase(sequence);
+  if (told->asked.empty()) unanswered_.erase(session);
+  for (const ChangeId change : lapsed.complete)
+    complete(change);
+  lowered_.notify_all();
+}
+
+// These recalls have no time limit here, because no other session waits for them.
+Task<void> Recalls::ask_deferred(SessionId session, TimePoint deadline) {
+  while (table_.deferred_of(session) > 0) {
+    const std::vector<LeaseTable::Asked> asked = table_.ask_deferred(session, kTakenBackAtOnce);
+    for (const LeaseTable::Asked& one : asked)
+      recalls_.at(one.recall.kind)->add();
+    if (!asked.empty()) told_of(session)->wake.notify_all();
+    const Result<void> waited = co_await lowered_.wait_until(core_.world().clock(), deadline);
+    if (!waited) co_return;
+  }
+}
+
+// ---------------------------------------------------------------- time limits
+
 Task<void> Recalls::run() {
   TimePoint planned = core_.world().clock().now() + kLookPeriod;
   for (;;) {
@@ -367,7 +425,7 @@ Task<void> Recalls::run() {
     for (SessionId session : unanswered_) {
       // Give the session its full time again if this process was stopped, if the session waits for another one to free
       // the page slot (which is limited, too), or if some sessions have not reported yet.
-      if (now - planned > kStoodStill || waits_for_slot(session) || !all_known_()) excuse(session, now);
+      if (now - planned > kStoodStill || waits_for_slot(session) || !hooks_.all_known()) excuse(session, now);
       if (kept_waiting_ && kept_waiting_(session)) allow_more_time(session);
     }
     planned = look_after(now);
@@ -418,11 +476,15 @@ TimePoint Recalls::look_after(TimePoint now) {
 }
 
 Task<void> Recalls::fence(SessionId session) {
-  log_warning("master.session_fenced", "session={} unanswered={}", session, table_.pending_of(session));
-  fenced_.add();
-  co_await fence_(session);
+  bool lapses = false;
+  if (!awaited_from(session)) lapses = co_await hooks_.lapse(session);
+  if (!lapses) {
+    log_warning("master.session_fenced", "session={} unanswered={}", session, table_.pending_of(session));
+    fenced_.add();
+    co_await hooks_.fence(session);
+  }
   auto known = told_.find(session);
-  if (known != told_.end()) known->second->fencing = false;  // ending it has failed: try again
+  if (known != told_.end()) known->second->fencing = false;  // if a recall is still overdue, try again
 }
 
 }  // namespace cairn

@@ -1,5 +1,5 @@
 // Recalls: delivers recalls to sessions, and processes the answers, for which changes and readers wait
-// (docs/decisions/007-recalls.md). Ends ("fences") sessions that do not answer in time.
+// (docs/decisions/007-recalls.md). A session that does not answer in time lapses (lapses.h) or is ended ("fenced").
 //
 // No session trusts its leases for longer than the session time after its oldest unanswered recall, because no renewal
 // grants more. So when that time has passed and the session has ended, its leases can be given to others. The time
@@ -24,17 +24,26 @@
 
 namespace cairn {
 
+// "host:/mountpoint"
+std::string mount_name(const Machine& machine, SessionId session);
+
 class Recalls {
  public:
   Recalls(MasterCore& core, LeaseTable& table);
 
-  // `sessions`: all that exist. Until their time is over, they may trust leases from the previous leader.
-  void start(const std::vector<SessionId>& sessions);
-  // `fence` must end the session with a logged command, and then call session_ended().
-  void on_fence(std::function<Task<void>(SessionId)> fence) { fence_ = std::move(fence); }
-  // Whether all sessions have reported their leases to this leader. Until then, unanswered recalls do not end a
-  // session, because it may first have to commit something, which waits for these reports.
-  void set_all_known(std::function<bool()> all_known) { all_known_ = std::move(all_known); }
+  struct Hooks {
+    // Must end the session with a logged command, and then call session_ended().
+    std::function<Task<void>(SessionId)> fence;
+    // For an overdue recall of a shared lease. Returns false if the session must be fenced instead.
+    std::function<Task<bool>(SessionId)> lapse;
+    // A lapsed session has got a recall that cannot be deferred.
+    std::function<void(SessionId, InodeId)> need;
+    // Whether all sessions that may trust leases have reported them to this leader. Until then, unanswered recalls do
+    // not end a session, because it may first have to commit something, which waits for these reports.
+    std::function<bool()> all_known;
+  };
+  // Sessions that have not lapsed get their full time, because they may trust leases from the previous leader.
+  void start(Hooks hooks);
   // Whether the session cannot write back because it waits for this master. It then gets more time (allow_more_time).
   void set_kept_waiting(std::function<bool(SessionId)> kept_waiting) { kept_waiting_ = std::move(kept_waiting); }
 
@@ -96,7 +105,7 @@ class Recalls {
   Task<Result<void>> wait_own(SessionId session, InodeId inode, TimePoint deadline);
   // Sessions from which everything of an inode is being recalled may have dirty pages of mappings. Only the session
   // with the inode's page slot writes them, and its answer frees the slot. kWait: the session has no such recall, or
-  // has answered it.
+  // has answered it. kIo: the session has lapsed, so its pages may be older than another session's writes.
   Task<Result<void>> wait_page_slot(SessionId session, InodeId inode, TimePoint deadline);
   // The page slots that are in use.
   std::map<InodeId, SessionId> page_slots() const;
@@ -122,6 +131,15 @@ class Recalls {
   // `by_itself`: the client closed the session, and trusts no lease any more. Otherwise the leases end when the
   // session's time is over.
   void session_ended(SessionId session, bool by_itself);
+
+  // ---- for Lapses
+  bool time_is_over(SessionId session) const;
+  // See LeaseTable::lapse(). Call this when the lapse is logged.
+  void lapse(SessionId session);
+  // The inode of an unanswered recall that cannot be deferred, or 0.
+  InodeId awaited_from(SessionId session) const;
+  // Sends the deferred recalls, and waits until all are answered, or until `deadline`.
+  Task<void> ask_deferred(SessionId session, TimePoint deadline);
 
  private:
   // A session, and its requests that wait for recalls.
@@ -160,13 +178,13 @@ class Recalls {
   TimePoint look_after(TimePoint now);
   // The session waits for a page slot, and the session that has the slot does not wait for one itself.
   bool waits_for_slot(SessionId session) const;
+  std::set<InodeId> page_slots_of(SessionId session) const;
   void excuse(SessionId session, TimePoint now);
   Task<void> fence(SessionId session);
 
   MasterCore& core_;
   LeaseTable& table_;
-  std::function<Task<void>(SessionId)> fence_;
-  std::function<bool()> all_known_;
+  Hooks hooks_;
   std::function<bool(SessionId)> kept_waiting_;
   Released released_;
   std::unordered_map<SessionId, std::shared_ptr<Told>> told_;  // shared with the requests that wait for recalls

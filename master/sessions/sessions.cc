@@ -7,6 +7,8 @@
 
 #include "common/base/log.h"
 #include "master/core/command_limits.h"
+#include "master/namespace/trees/claims.h"
+#include "master/sessions/silent_holdings.h"
 
 namespace cairn {
 
@@ -20,6 +22,7 @@ constexpr Duration kStall = std::chrono::seconds(1);
 constexpr Duration kGatherPerSession = std::chrono::microseconds(5);
 constexpr Duration kGatherMin = std::chrono::milliseconds(1);
 constexpr Duration kGatherMax = std::chrono::milliseconds(50);
+constexpr Duration kDrainLookPeriod = std::chrono::seconds(10);
 constexpr size_t kConfirmedMax = 10'000;
 constexpr Duration kBusyTickPeriod = std::chrono::milliseconds(20);  // while the machine has deferred work
 
@@ -29,14 +32,16 @@ bool has_cold_data(const Machine& machine) {
 }
 }  // namespace
 
-Sessions::Kept::Kept(MasterCore& core, LeaseTableOptions limits)
+Sessions::Kept::Kept(MasterCore& core, LeaseTableOptions limits, Duration grace)
     : large_(std::make_unique<LargeTables>(limits).release(), FreeOnPool{core.pools().background.get()}),
       leases(large_->leases),
       open_files(large_->open_files),
-      unheld(leases),
+      unheld(leases, [this](SessionId session) { return !unreported.contains(session); }),
       turns(core),
       recalls(core, leases),
-      locks(core, recalls),
+      lapses(core, leases, recalls, grace),
+      unreported(core, lapses),
+      locks(core, recalls, lapses),
       writers(core) {}
 
 void Sessions::Kept::FreeOnPool::operator()(LargeTables* tables) const {
@@ -46,28 +51,46 @@ void Sessions::Kept::FreeOnPool::operator()(LargeTables* tables) const {
 Sessions::Sessions(MasterCore& core, Kept& kept)
     : core_(core),
       kept_(kept),
-      reclaimed_(core.world().executor()),
       restarts_(core.world()),
       activity_(core.world().clock()),
-      tasks_(core.world().executor(), core.world().clock()) {
-  kept_.recalls.on_fence([this](SessionId session) { return fence(session); });
-  kept_.recalls.set_all_known([this] { return all_reclaimed(); });
-}
+      tasks_(core.world().executor(), core.world().clock()) {}
 
 uint64_t Sessions::now_ms() const {
   return static_cast<uint64_t>(core_.world().clock().now().time_since_epoch() / 1ms);
 }
 
-void Sessions::start() {
+void Sessions::start(std::function<void(std::string)> record_event) {
   for (const SessionEntry& entry : core_.machine().sessions()) {
     if (entry.session.ended) continue;
-    unclaimed_.insert(entry.id);
-    if (!entry.session.mountpoint.empty()) older_mounts_.insert(entry.id);
-    if (entry.session.keeps_journal) unclaimed_journals_.insert(entry.id);
+    if (const std::optional<SessionOwner>& owner = entry.session.owner) {
+      owners_[entry.id] = {.certificate = owner->certificate, .peer = owner->peer, .role = PeerRole{owner->role}};
+    } else if (!entry.session.mountpoint.empty()) {
+      older_mounts_.insert(entry.id);
+    }
   }
   kept_.leases.begin_term(core_.term());
-  kept_.recalls.start({unclaimed_.begin(), unclaimed_.end()});
+  kept_.unreported.start();
+  kept_.recalls.start({.fence = [this](SessionId session) { return fence(session); },
+                       .lapse = [this](SessionId session) { return kept_.lapses.lapse_instead_of_ending(session); },
+                       .need = [this](SessionId session, InodeId inode) { kept_.lapses.need_inode(session, inode); },
+                       .all_known = [this] { return kept_.unreported.only_lapsed(); }});
+  const auto fell_silent = [this](SessionId session) {
+    kept_.unreported.look_again();
+    kept_.locks.drop_waits(session);
+    continue_page_writes();
+  };
+  kept_.lapses.start({.end = [this](SessionId session) { return end(session); },
+                      .fell_silent = fell_silent,
+                      .record_event = std::move(record_event)});
   tasks_.spawn(run());
+  tasks_.spawn(watch_drains());
+}
+
+Task<void> Sessions::watch_drains() {
+  for (;;) {
+    (void)co_await tasks_.sleep_for(kDrainLookPeriod);
+    if (!kept_.lapses.silent().empty()) co_await need_uncommitted_chunks(&core_, &kept_.lapses);
+  }
 }
 
 Task<void> Sessions::run() {
@@ -87,8 +110,9 @@ Task<void> Sessions::run() {
       if (stalled_) stalled_();
     }
     if (now < excused_until) continue;
+    kept_.lapses.look();
     if (!core_.machine().wants_ticks() && !core_.machine().work_pending()) continue;
-    Result<TickReply> ticked = co_await core_.propose_for<TickReply>(Tick{}, true);
+    Result<TickReply> ticked = co_await core_.propose_for<TickReply>(Tick{kept_.lapses.grace_ms()}, true);
     if (!ticked) {
       if (failed != ticked.code()) log_warning("master.tick_failed", "error={}", quoted(ticked.error().message()));
       failed = ticked.code();
@@ -104,8 +128,9 @@ Task<void> Sessions::run() {
 
 void Sessions::forget(SessionId session, bool by_itself) {
   kept_.open_files.end_session(session);
+  kept_.lapses.forget(session);
   kept_.recalls.session_ended(session, by_itself);
-  kept_.locks.session_ended(session);
+  kept_.locks.drop_waits(session);
   kept_.nearness.forget_session(session);
   owners_.erase(session);
   lending_.erase(session);
@@ -120,10 +145,12 @@ void Sessions::forget(SessionId session, bool by_itself) {
 }
 
 void Sessions::has_claimed(SessionId session) {
-  unclaimed_journals_.erase(session);
-  if (unclaimed_.erase(session) == 0) return;
-  reclaimed_.notify_all();
-  if (!unclaimed_.empty()) return;
+  kept_.unreported.erase(session);
+  continue_page_writes();
+}
+
+void Sessions::continue_page_writes() {
+  if (writing_.empty() || !kept_.unreported.only_lapsed()) return;
   for (auto [writer, inode] : std::exchange(writing_, {}))
     kept_.recalls.go_on(writer, inode);
 }
@@ -155,14 +182,12 @@ Task<uint32_t> Sessions::end_all_of(std::string certificate) {
 }
 
 Result<void> Sessions::arrived(SessionId session, const RpcConnection& connection) {
-  auto known = owners_.find(session);
-  if (known == owners_.end()) {
-    if (!core_.machine().session(session)) return {};
-  } else if (connection.id() < known->second.connection) {
+  const auto known = owners_.find(session);
+  if (known == owners_.end() && !core_.machine().session(session)) return {};
+  if (known != owners_.end() && connection.id() < known->second.connection)
     return Error(ErrorCode::kUnavailable, "session " + to_string(session) + " now uses another connection");
-  } else if (connection.id() == known->second.connection) {
-    return {};
-  }
+  kept_.lapses.heard(session);
+  if (known != owners_.end() && connection.id() == known->second.connection) return {};
   owners_[session] = Owner{connection.id(), connection.certificate_name(), connection.peer(), connection.role()};
   return {};
 }
@@ -221,22 +246,24 @@ Task<Result<void>> Sessions::wait_known(SessionId session, TimePoint deadline) {
   co_return able;
 }
 
-Task<Result<void>> Sessions::wait_said(SessionId session, TimePoint deadline) {
-  while (!has_said(session)) {
-    Result<void> waited = co_await reclaimed_.wait_until(core_.world().clock(), deadline);
-    if (!waited) co_return Error(ErrorCode::kOverload, "the session has not reported its leases and open files yet");
-  }
-  co_return Result<void>();
+// Lets the session lapse from now on. If this fails, the next renewal tries again. The sessions of commands and mirrors
+// never lapse: no program uses their locks.
+Task<void> Sessions::log_owner(SessionId session) {
+  const auto known = owners_.find(session);
+  const Result<SessionRecord> record = core_.machine().session(session);
+  if (known == owners_.end() || !record || record->mountpoint.empty() || is_receiver(*record)) co_return;
+  const Owner& now = known->second;
+  SessionOwner owner{.certificate = now.certificate, .peer = now.peer, .role = std::to_underlying(now.role)};
+  const std::optional<SessionOwner>& old = record->owner;
+  if (old && old->certificate == owner.certificate && old->host() == owner.host() && old->role == owner.role) co_return;
+  if (!old && kept_.lapses.grace_ms() == 0) co_return;
+  (void)co_await core_.propose(SetSessionOwner{.session = session, .owner = std::move(owner)}, true);
+  kept_.lapses.follow(session);
 }
 
-Task<Result<void>> Sessions::wait_claims(const std::set<SessionId>* missing, TimePoint deadline) {
-  while (!missing->empty()) {
-    const NamedWait wait(core_.world().executor().causes(), core_.world().clock());
-    Result<void> waited = co_await reclaimed_.wait_until(core_.world().clock(), deadline);
-    wait.end(WaitKind::kReclaim);
-    if (!waited) co_return Error(ErrorCode::kOverload, "some sessions have not reported their open files yet");
-  }
-  co_return Result<void>();
+// Never 0, like Recalls::grant_time().
+uint32_t Sessions::grant_time(SessionId session) {
+  return kept_.lapses.may_get_time(session) ? kept_.recalls.grant_time(session) : 1;
 }
 
 std::string Sessions::older_mount() const {
@@ -250,7 +277,8 @@ std::string Sessions::older_mount() const {
   return {};
 }
 
-Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
+Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request,
+                                              std::shared_ptr<const RpcConnection> connection) {
   const ColdCounters cold = core_.machine().counters().cold;
   if (!request.reads_parts && !request.mountpoint.empty() && cold.coded_chunks() + cold.begun > 0) {
     log_warning("master.mount_too_old", "host={} program={}", quoted(request.host), quoted(request.program));
@@ -262,8 +290,15 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
   OpenSession command{.host = std::move(request.host),
                       .mountpoint = std::move(request.mountpoint),
                       .program = std::move(request.program)};
+  if (core_.machine().counters().sessions >= kSessionsMax && !kept_.lapses.silent().empty())
+    kept_.lapses.need(*kept_.lapses.silent().begin(), "the cluster had too many sessions");
   Result<OpenSessionReply> reply = co_await core_.propose_for<OpenSessionReply>(std::move(command));
   if (!reply) co_return reply;
+  (void)arrived(reply->session, *connection);
+  reply->duration_ms = kept_.recalls.grant_time(reply->session);
+  if (request.sends_origins) co_await log_owner(reply->session);  // mounts before 0.6.0 never lapse
+  if (const Result<void> alive = check(reply->session); !alive) co_return alive.error();
+  reply->lapses = kept_.lapses.may_lapse(reply->session);
   if (request.lends_directories) lending_.insert(reply->session);
   ordered_[reply->session] = request.takes_orders;
   if (!request.reads_parts && may_hold(reply->session)) older_mounts_.insert(reply->session);
@@ -271,7 +306,6 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
   if (!request.sends_origins) without_origins_.insert(reply->session);
   kept_.nearness.set_session(reply->session, request.place);
   reply->term = core_.term();
-  reply->duration_ms = kept_.recalls.grant_time(reply->session);
   reply->now = core_.world().clock().wall().ns;
   reply->cluster = core_.cluster();
   reply->takes_journals = may_start_journal(reply->session);
@@ -286,7 +320,7 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   if (!known) co_return known.error();
   kept_.nearness.set_session(request.session, request.place);
   // A client that knows this term reports in this request what it holds, which may be nothing.
-  bool claims = unclaimed_.contains(request.session) && request.known_term == core_.term();
+  bool claims = !has_said(request.session) && request.known_term == core_.term();
   // Do this before waiting: files that the client closes in the meantime must be closed after it.
   if (claims) {
     kept_.open_files.reclaim(request.session, request.open_inodes);
@@ -304,6 +338,7 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
     Result<void> counted = co_await count_created(request.session, std::move(request.unanswered));
     if (!counted) co_return counted.error();
   }
+  if (request.sends_origins) co_await log_owner(request.session);
   known = check(request.session);  // it may have been ended in the meantime
   if (!known) co_return known.error();
   if (request.lends_directories) lending_.insert(request.session);
@@ -317,9 +352,9 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   without_origins_.erase(request.session);
   if (!request.sends_origins) without_origins_.insert(request.session);
   // A dead process cannot cancel its waits for locks, which would look like parts of deadlocks. The new one asks again.
-  if (request.restarts.count > restarts_.of(request.session).count) kept_.locks.session_ended(request.session);
+  if (request.restarts.count > restarts_.of(request.session).count) kept_.locks.drop_waits(request.session);
   restarts_.hear(request.session, std::move(request.restarts));
-  bool unclaimed = unclaimed_.contains(request.session);
+  bool unclaimed = !has_said(request.session);
   if (unclaimed && claims) {
     Result<void> reclaimed = kept_.leases.reclaim(request.session, request.leases);
     if (!reclaimed) {
@@ -336,14 +371,18 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
     unclaimed = request.more;
     if (!unclaimed) has_claimed(request.session);
   }
+  if (!unclaimed) co_await kept_.lapses.resume(request.session);
+  known = check(request.session);
+  if (!known) co_return known.error();
   if (request.writes_back) kept_.recalls.allow_more_time(request.session);
   co_return RenewSessionReply{.term = kept_.leases.term(),
-                              .duration_ms = kept_.recalls.grant_time(request.session),
+                              .duration_ms = grant_time(request.session),
                               .now = core_.world().clock().wall().ns,
                               .reclaim = unclaimed,
                               .takes_journals = may_start_journal(request.session),
                               .watched = activity_.renewed(request.session, request.load),
-                              .has_cold_data = has_cold_data(core_.machine())};
+                              .has_cold_data = has_cold_data(core_.machine()),
+                              .lapses = kept_.lapses.may_lapse(request.session)};
 }
 
 // The previous leader created these files, but stopped before it could answer. Their creator will repeat the requests.
@@ -354,7 +393,7 @@ Task<Result<void>> Sessions::count_created(SessionId session, std::vector<uint64
   Result<std::vector<InodeId>> created = co_await core_.read(std::move(ask));
   if (!created) co_return created.error();
   // A session that has reported everything may also have closed some of these files since.
-  if (unclaimed_.contains(session)) kept_.open_files.reclaim(session, *created);
+  if (!has_said(session)) kept_.open_files.reclaim(session, *created);
   co_return Result<void>();
 }
 
@@ -381,7 +420,8 @@ Task<void> Sessions::renew_batches() {
       }
     }
     const Duration pause = kGatherPerSession * static_cast<int64_t>(core_.machine().counters().sessions);
-    if (pause >= kGatherMin && all_reclaimed()) (void)co_await tasks_.sleep_for(std::min(pause, kGatherMax));
+    if (pause >= kGatherMin && kept_.unreported.only_lapsed())
+      (void)co_await tasks_.sleep_for(std::min(pause, kGatherMax));
   }
   renewing_ = false;
 }

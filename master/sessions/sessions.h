@@ -1,5 +1,5 @@
-// Sessions: opens, renews (many in one log entry) and closes sessions. Advances log time with ticks, which end sessions
-// whose time is over.
+// Sessions: opens, renews (many in one log entry) and closes sessions. Advances log time with ticks, which end
+// expired sessions. Lapses decides about the sessions of silent mounts.
 //
 // Loop thread only. Lives for one term.
 #pragma once
@@ -23,10 +23,12 @@
 #include "master/leases/open_files.h"
 #include "master/leases/unheld_files.h"
 #include "master/nearness/nearness.h"
+#include "master/sessions/lapses.h"
 #include "master/sessions/lock_requests.h"
 #include "master/sessions/name_turns.h"
 #include "master/sessions/recalls.h"
 #include "master/sessions/restart_reports.h"
+#include "master/sessions/unreported.h"
 #include "master/sessions/writers.h"
 
 namespace cairn {
@@ -35,7 +37,8 @@ class Sessions {
  public:
   // What is known of sessions apart from the log.
   struct Kept {
-    explicit Kept(MasterCore& core, LeaseTableOptions limits = {});
+    // `grace`: as for Lapses.
+    Kept(MasterCore& core, LeaseTableOptions limits, Duration grace);
 
    private:
     // Freeing millions of entries on the loop would delay the election that ends the term.
@@ -58,22 +61,24 @@ class Sessions {
     DirectoryOffers offers;
     NameTurns turns;
     Recalls recalls;
+    Lapses lapses;
+    Unreported unreported;
     LockRequests locks;
     Writers writers;
   };
   Sessions(MasterCore& core, Kept& kept);
 
   // Call this once, when the term begins.
-  void start();
+  void start(std::function<void(std::string)> record_event);
 
-  Task<Result<OpenSessionReply>> open(OpenSessionRequest request);
+  Task<Result<OpenSessionReply>> open(OpenSessionRequest request, std::shared_ptr<const RpcConnection> connection);
   Task<Result<RenewSessionReply>> renew(RenewSessionRequest request);
   Task<Result<EmptyReply>> close(CloseSessionRequest request);
   // Call this first for each request. A client uses one connection at a time. What arrives over an earlier one was
   // delayed, and the client has repeated it or given up since. It could undo later requests: a late close would close a
   // file that has been opened again. Returns kUnavailable in this case.
   Result<void> arrived(SessionId session, const RpcConnection& connection);
-  // The client that uses a session, according to its newest connection.
+  // The client that uses a session, according to its newest connection. Until it has one, according to the log.
   struct Owner {
     uint64_t connection = 0;  // RpcConnection::id()
     std::string certificate, peer;
@@ -88,14 +93,16 @@ class Sessions {
   Result<void> check(SessionId session) const;
   // The session has a mountpoint, so it can answer recalls.
   bool may_hold(SessionId session) const;
-  // Whether each session that existed when this master began to lead has reported its leases and open files, or has
-  // ended.
-  bool all_reclaimed() const { return unclaimed_.empty(); }
-  Task<Result<void>> wait_reclaimed(TimePoint deadline) { return wait_claims(&unclaimed_, deadline); }
+  // These ask Unreported.
+  const Unreported& unreported() const { return kept_.unreported; }
+  bool all_reclaimed() const { return kept_.unreported.empty(); }
+  Task<Result<void>> wait_reclaimed(TimePoint deadline) { return kept_.unreported.wait_empty(deadline); }
   // Likewise, and then check().
   Task<Result<void>> wait_known(SessionId session, TimePoint deadline);
-  bool has_said(SessionId session) const { return !unclaimed_.contains(session); }
-  Task<Result<void>> wait_said(SessionId session, TimePoint deadline);
+  bool has_said(SessionId session) const { return !kept_.unreported.contains(session); }
+  Task<Result<void>> wait_said(SessionId session, TimePoint deadline) {
+    return kept_.unreported.wait_for(session, deadline);
+  }
 
   // ---- journals (docs/decisions/009-journals.md)
   // The session has requested inode numbers. So it may hold directories exclusively, and report its changes there
@@ -122,8 +129,8 @@ class Sessions {
   // Its journals can be logged: every master of the group can apply them.
   bool takes_journals(SessionId session) const;
   // Like all_reclaimed(), but only for sessions that keep a journal, which may have changed names without asking.
-  bool journals_known() const { return unclaimed_journals_.empty(); }
-  Task<Result<void>> wait_journals_known(TimePoint deadline) { return wait_claims(&unclaimed_journals_, deadline); }
+  bool journals_known() const { return kept_.unreported.journals_known(); }
+  Task<Result<void>> wait_journals_known(TimePoint deadline) { return kept_.unreported.wait_journals_known(deadline); }
 
   // Called when this process did not run for a while: timeouts for others must begin again.
   void on_stalled(std::function<void()> callback) { stalled_ = std::move(callback); }
@@ -144,19 +151,20 @@ class Sessions {
   void forget(SessionId session, bool by_itself);
   bool may_start_journal(SessionId session) const;
   void has_claimed(SessionId session);
-  Task<Result<void>> wait_claims(const std::set<SessionId>* missing, TimePoint deadline);
+  void continue_page_writes();
+  Task<void> log_owner(SessionId session);
+  Task<void> watch_drains();
+  uint32_t grant_time(SessionId session);
 
   MasterCore& core_;
   Kept& kept_;
   std::set<SessionId> lending_;  // lends_directories()
   std::set<SessionId> unaware_;  // has_other_name()
-  std::set<SessionId> unclaimed_, unclaimed_journals_;
   std::unordered_map<SessionId, bool> ordered_;      // takes_orders()
   std::set<SessionId> older_mounts_;                 // have not said that they read parts
   std::set<SessionId> ignoring_rates_;
   std::set<SessionId> without_origins_;
   std::set<std::pair<SessionId, InodeId>> writing_;  // HeldLease::writing; handled when all sessions have reported
-  Condition reclaimed_;
   struct Renewal {
     SessionId session;
     Promise<void> promise;

@@ -16,6 +16,7 @@ constexpr int kFreezeRoundsMax = 3;
 Freezer::Freezer(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Orders& orders)
     : core_(core),
       writers_(kept.writers),
+      lapses_(kept.lapses),
       sessions_(sessions),
       orders_(orders),
       search_(core, kept, chunks),
@@ -114,11 +115,15 @@ Task<Result<void>> Freezer::freeze_in_turn(Turn& turn, TreeScope scope, std::set
   co_return Error(ErrorCode::kOverload, "files that other mounts write are being moved into the directory");
 }
 
-Task<Result<void>> Freezer::try_freeze(Turn& turn, TreeScope scope, Duration pause_max, TimePoint deadline) {
+Task<Result<void>> Freezer::try_freeze(Turn& turn, TreeScope scope, Urgency urgency, Duration pause_max,
+                                       TimePoint deadline) {
   const Result<std::set<SessionId>> writers = co_await find_writers(scope, {});
   if (!writers) co_return writers.error();
   orders_.flush(*writers);
-  Result<void> done = co_await orders_.wait_done(*writers, deadline);
+  const auto need = [&](SessionId writer) {
+    lapses_.need(writer, "a snapshot or a quota needed its changes", urgency);
+  };
+  Result<void> done = co_await orders_.wait_done(*writers, deadline, need);
   if (done) done = co_await wait_recovered(scope, deadline);
   if (done) done = co_await take(turn, deadline);
   if (!done) co_return done;
@@ -128,9 +133,9 @@ Task<Result<void>> Freezer::try_freeze(Turn& turn, TreeScope scope, Duration pau
   co_return done;
 }
 
-Task<Result<void>> Freezer::freeze(Turn& turn, TreeScope scope, TimePoint deadline) {
+Task<Result<void>> Freezer::freeze(Turn& turn, TreeScope scope, Urgency urgency, TimePoint deadline) {
   for (Duration pause_max = kFreezeMax;; pause_max = 2 * kFreezeMax) {
-    const Result<void> frozen = co_await try_freeze(turn, scope, pause_max, deadline);
+    const Result<void> frozen = co_await try_freeze(turn, scope, urgency, pause_max, deadline);
     if (!frozen) turn.end();
     if (!frozen.failed_with(ErrorCode::kOverload)) co_return frozen;
     co_await pause();
@@ -150,10 +155,11 @@ Task<void> Freezer::announce(TreeScope scope) {
   orders_.announce();
   std::set<SessionId> all;
   for (const SessionEntry& entry : core_.machine().sessions()) {
-    if (sessions_.may_hold(entry.id) && sessions_.takes_orders(entry.id)) all.insert(entry.id);
+    if (sessions_.may_hold(entry.id) && sessions_.takes_orders(entry.id) && !lapses_.is_silent(entry.id))
+      all.insert(entry.id);
   }
   Result<std::set<SessionId>> writers = all;
-  if (sessions_.all_reclaimed()) writers = co_await search_.find(std::move(scope), all);
+  if (sessions_.unreported().only_lapsed()) writers = co_await search_.find(std::move(scope), all);
   (void)co_await orders_.wait_done(writers ? *writers : all, deadline);
 }
 

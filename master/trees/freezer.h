@@ -46,7 +46,9 @@ class Freezer {
   //
   // A snapshot fails with kNotSupported if a mount of an older version than 0.3.0 is connected. For new rules, the
   // scope is everything: all mounts freeze, and those of older versions go on working.
-  Task<Result<void>> freeze(Turn& turn, TreeScope scope, TimePoint deadline);
+  //
+  // The freeze is a need of this urgency for each silent mount that writes in the scope.
+  Task<Result<void>> freeze(Turn& turn, TreeScope scope, Urgency urgency, TimePoint deadline);
   // Gives all mounts the present TreeRules, and waits a moment for those that write in the scope.
   Task<void> announce(TreeScope scope);
 
@@ -55,7 +57,7 @@ class Freezer {
   // Leaves out the mounts in `known`.
   Task<Result<std::set<SessionId>>> find_writers(TreeScope scope, std::set<SessionId> known);
   Task<Result<void>> wait_recovered(TreeScope scope, TimePoint deadline);
-  Task<Result<void>> try_freeze(Turn& turn, TreeScope scope, Duration pause_max, TimePoint deadline);
+  Task<Result<void>> try_freeze(Turn& turn, TreeScope scope, Urgency urgency, Duration pause_max, TimePoint deadline);
   Task<Result<void>> freeze_in_turn(Turn& turn, TreeScope scope, std::set<SessionId> writers, Duration pause_max,
                                     TimePoint deadline);
   void thaw();
@@ -64,6 +66,7 @@ class Freezer {
 
   MasterCore& core_;
   Writers& writers_;
+  Lapses& lapses_;
   Sessions& sessions_;
   Orders& orders_;
   WriterSearch search_;

@@ -106,8 +106,8 @@ Task<void> MirrorExpiry::delete_expired() {
     if (deletable_in(directory).empty()) continue;
     SnapshotGate::Pass pass;
     std::vector<InodeId> directories{directory};
-    const Result<void> entered =
-        co_await gate_.enter(pass, std::move(directories), std::nullopt, core_.world().clock().now() + kExpiryAttempt);
+    const Result<void> entered = co_await gate_.enter(pass, std::move(directories), std::nullopt, Urgency::kCanWait,
+                                                      core_.world().clock().now() + kExpiryAttempt);
     DeleteSnapshots command{deletable_in(directory)};  // the readers or the rules may have changed
     if (entered && !command.epochs.empty()) (void)co_await core_.propose(std::move(command), true);
   }

@@ -4,6 +4,7 @@
 // Loop thread only. Lives for one term. A new leader's first order is kRun.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -29,7 +30,9 @@ class Orders {
   void announce();
   // Waits until these sessions have carried out their current order or a later one, or have ended. kOverload, with the
   // mount and the reason, if one has failed or is late.
-  Task<Result<void>> wait_done(std::set<SessionId> sessions, TimePoint deadline);
+  // `is_late` is called regularly for each session that has not done so.
+  Task<Result<void>> wait_done(std::set<SessionId> sessions, TimePoint deadline,
+                               std::function<void(SessionId)> is_late = nullptr);
   void reclaim_escrow(SessionId session);
 
   // "host:/mountpoint"

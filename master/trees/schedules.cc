@@ -74,7 +74,8 @@ std::vector<uint64_t> Schedules::expired_in(const RecordReader& records, const T
 Task<Result<MutationReply>> Schedules::make(std::vector<InodeId> directories, Duration limit) {
   Clock& clock = core_.world().clock();
   SnapshotGate::Pass pass;
-  Result<void> entered = co_await gate_.enter(pass, directories, TreeScope::below(directories), clock.now() + limit);
+  Result<void> entered =
+      co_await gate_.enter(pass, directories, TreeScope::below(directories), Urgency::kCanWait, clock.now() + limit);
   if (!entered) co_return entered.error();
   MakeSnapshots command{std::move(directories), scheduled_name(clock.wall().ns), pass.sessions_below(),
                         locks_.usable_max_ms()};
@@ -90,8 +91,8 @@ Task<Result<void>> Schedules::thin(std::vector<Due> group, Duration limit) {
   }
   if (directories.empty()) co_return Result<void>();
   SnapshotGate::Pass pass;
-  const Result<void> entered =
-      co_await gate_.enter(pass, std::move(directories), std::nullopt, core_.world().clock().now() + limit);
+  const Result<void> entered = co_await gate_.enter(pass, std::move(directories), std::nullopt, Urgency::kCanWait,
+                                                    core_.world().clock().now() + limit);
   if (!entered) co_return entered;
   // Only now has a new leader heard of all readers.
   const auto find_again = [&](const RecordReader& records) -> Result<DeleteSnapshots> {

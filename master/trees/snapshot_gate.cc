@@ -29,9 +29,10 @@ SnapshotGate::Pass::~Pass() {
   gate_->unlocked_.notify_all();
 }
 
-// The directories are locked, because the recalls depend on whether they have snapshots.
+// The directories are locked, because the recalls depend on whether they have snapshots. Without a freeze, lapsed
+// sessions need not report first: they will drop all that they have cached.
 Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> directories, std::optional<TreeScope> freeze,
-                                       TimePoint deadline) {
+                                       Urgency urgency, TimePoint deadline) {
   while (std::ranges::any_of(directories, [this](InodeId directory) { return locked_.contains(directory); })) {
     const Result<void> unlocked = co_await unlocked_.wait_until(core_.world().clock(), deadline);
     if (!unlocked) co_return Error(ErrorCode::kOverload, "other snapshots of the directory are still being made");
@@ -39,16 +40,26 @@ Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> director
   locked_.insert(directories.begin(), directories.end());
   pass.gate_ = this;
   pass.locked_ = directories;
-  Result<void> done = co_await sessions_.wait_reclaimed(deadline);
+  Task<Result<void>> reports =
+      freeze ? kept_.unreported.wait_empty(deadline, urgency) : kept_.unreported.wait_only_lapsed(deadline);
+  Result<void> done = co_await std::move(reports);
   if (!done) co_return done;
   auto find = [&](const RecordReader& records) -> Result<std::vector<Touched>> {
     return touched_by_snapshots(records, directories);
   };
-  pass.change_ = recalls_.begin({}, *core_.machine().read(ReadMode::kMemoryOnly, find));
-  done = co_await recalls_.ask_all(pass.change_.id(), deadline);
+  std::vector<Touched> touched = *core_.machine().read(ReadMode::kMemoryOnly, find);
+  // A recall would end a silent holder immediately.
+  for (const Touched& object : touched) {
+    const SessionId holder = kept_.leases.exclusive_holder(object.inode).value_or(SessionId());
+    if (urgency == Urgency::kNow || !kept_.lapses.is_silent(holder)) continue;
+    kept_.lapses.need(holder, "a snapshot needed its changes", urgency);
+    co_return Error(ErrorCode::kOverload, "the mount " + mount_name(core_.machine(), holder) + " is silent");
+  }
+  pass.change_ = kept_.recalls.begin({}, std::move(touched));
+  done = co_await kept_.recalls.ask_all(pass.change_.id(), deadline);
   if (!done) co_return done;
   if (freeze) {
-    done = co_await freezer_.freeze(pass.turn_, *freeze, deadline);
+    done = co_await freezer_.freeze(pass.turn_, *freeze, urgency, deadline);
   } else {
     done = co_await freezer_.take(pass.turn_, deadline);
   }

@@ -17,8 +17,8 @@ namespace cairn {
 
 class SnapshotGate {
  public:
-  SnapshotGate(MasterCore& core, Sessions& sessions, Recalls& recalls, Freezer& freezer)
-      : core_(core), sessions_(sessions), recalls_(recalls), freezer_(freezer), unlocked_(core.world().executor()) {}
+  SnapshotGate(MasterCore& core, Sessions::Kept& kept, Freezer& freezer)
+      : core_(core), kept_(kept), freezer_(freezer), unlocked_(core.world().executor()) {}
 
   // Keep it until the command is applied, or has failed. Its end thaws the mounts.
   class Pass {
@@ -36,16 +36,15 @@ class SnapshotGate {
     Recalls::Change change_;
     Freezer::Turn turn_;
   };
-  // `directories`: those whose list of snapshots changes. `freeze`: as for Freezer::freeze().
+  // `directories`: those whose list of snapshots changes. `freeze`, `urgency`: as for Freezer::freeze().
   Task<Result<void>> enter(Pass& pass, std::vector<InodeId> directories, std::optional<TreeScope> freeze,
-                           TimePoint deadline);
+                           Urgency urgency, TimePoint deadline);
   // If the TreeRules have changed since the last call, gives them to the mounts. Waits for those that write in `scope`.
   Task<void> announce_rules(TreeScope scope);
 
  private:
   MasterCore& core_;
-  Sessions& sessions_;
-  Recalls& recalls_;
+  Sessions::Kept& kept_;
   Freezer& freezer_;
   std::set<InodeId> locked_;  // the directories of all Passes
   Condition unlocked_;

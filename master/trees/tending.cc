@@ -7,6 +7,7 @@
 #include "common/base/units.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/changes/change_lists.h"
+#include "master/sessions/silent_holdings.h"
 
 namespace cairn {
 
@@ -19,14 +20,19 @@ constexpr Duration kPurgeReportedFor = std::chrono::hours(1);
 constexpr Duration kRecallDeletedPause = std::chrono::seconds(1);  // it goes through all leases
 }  // namespace
 
+// A writer has just found no space, although the chunkservers have had time to delete what was freed before.
+bool Tending::lacks_space() const {
+  const TimePoint lacked_at = chunks_.space_lacked_at();
+  return lacked_at > std::max(purged_at_, freed_at_) + kPurgePause &&
+         lacked_at > core_.world().clock().now() - kPurgePause;
+}
+
 uint64_t Tending::trash_to_purge(const TreeCounters& trees) {
   const TimePoint now = core_.world().clock().now();
   const uint64_t bytes = trees.trash_stored_bytes;
   if (bytes <= trash_goal_bytes_ || trees.indexes_trash()) trash_goal_bytes_ = UINT64_MAX;
   if (trees.indexes_trash()) return 0;  // the oldest entries are not known yet
-  const TimePoint lacked_at = chunks_.space_lacked_at();
-  const bool lacks = lacked_at > purged_at_ + kPurgePause && lacked_at > now - kPurgePause;
-  if (bytes > 0 && trash_goal_bytes_ == UINT64_MAX && lacks) {
+  if (bytes > 0 && trash_goal_bytes_ == UINT64_MAX && lacks_space()) {
     const uint64_t wanted = std::max(kPurgedMinBytes, chunks_.overview().space(1, 1).first / 100);
     trash_goal_bytes_ = bytes - std::min(bytes, wanted);
     log_warning("master.trash_purged_early", "bytes={}", bytes - trash_goal_bytes_);
@@ -48,8 +54,12 @@ Task<bool> Tending::step() {
   const TreeCounters trees = core_.machine().counters().trees;
   const TimePoint now = core_.world().clock().now();
   recall_deleted_ = trees.last_epoch > 0 && (recall_deleted_ || trees.deleting > 0);
-  if (recall_deleted_ && sessions_.all_reclaimed() && now >= recalled_at_ + kRecallDeletedPause)
+  if (recall_deleted_ && sessions_.unreported().only_lapsed() && now >= recalled_at_ + kRecallDeletedPause)
     co_await recall_deleted();
+  if (lacks_space() && !kept_.lapses.silent().empty()) {
+    const bool frees = co_await need_removed_files(&core_, &kept_.lapses);
+    if (frees) freed_at_ = now;
+  }
   const uint64_t trash_bytes = trash_to_purge(trees);
   const auto has_expired = [this](const RecordReader& records) -> Result<bool> {
     return has_expired_records(records, core_.log_time_ms());

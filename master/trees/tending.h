@@ -1,5 +1,6 @@
-// Tending: decides when the state machine does the background work of trash, snapshots and quotas (TendTrees). Also
-// purges the trash early if writers find no space, and recalls what mounts have cached of deleted snapshots.
+// Tending: decides when the state machine does the background work of trash, snapshots and quotas (TendTrees). If
+// writers find no space, it frees the removed files of silent mounts, and then purges the trash early. It also recalls
+// what mounts have cached of deleted snapshots.
 //
 // Loop thread only.
 #pragma once
@@ -27,6 +28,7 @@ class Tending {
   bool has_purged_early() const;
 
  private:
+  bool lacks_space() const;
   uint64_t trash_to_purge(const TreeCounters& trees);
   Task<void> recall_deleted();
 
@@ -36,6 +38,7 @@ class Tending {
   Chunks& chunks_;
   const RecordEvent record_event_;
   TimePoint purged_at_ = TimePoint::min();  // for a writer without space
+  TimePoint freed_at_ = TimePoint::min();   // likewise, removed files of silent mounts
   TimePoint next_event_at_ = TimePoint::min();
   uint64_t trash_goal_bytes_ = UINT64_MAX;  // purge until the trash has no more than this
   bool recall_deleted_ = true;              // the previous leader may not have finished

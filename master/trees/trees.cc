@@ -75,10 +75,11 @@ uint64_t bytes_saved_by_sharing(const CounterRecord& counters, const Census& cen
 Trees::Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Duration lock_max,
              Tending::RecordEvent record_event)
     : core_(core),
+      lapses_(kept.lapses),
       chunks_(chunks),
       orders_(core),
       freezer_(core, kept, sessions, chunks, orders_),
-      gate_(core, sessions, kept.recalls, freezer_),
+      gate_(core, kept, freezer_),
       locks_(core, lock_max),
       schedules_(core, gate_, readers_, locks_),
       clones_(core, sessions, kept.recalls),
@@ -200,7 +201,7 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
     Result<bool> possible = co_await clone_needs_count(core_, *clone);  // do not freeze the mounts in vain
     if (!possible) co_return possible.error();
   }
-  done = co_await enter_gate(needs, pass, deadline - kAnswerMargin);
+  done = co_await enter_gate(needs, pass, Urgency::kNow, deadline - kAnswerMargin);
   if (done && clone) done = co_await check_clone_limits(core_, *clone, deadline - kAnswerMargin);
   auto set_sessions = [&pass](auto& one) {
     if constexpr (requires { one.sessions_below; }) one.sessions_below = pass.sessions_below();
@@ -218,20 +219,20 @@ Task<Result<void>> Trees::prepare_mirror(MirrorOp& op, TreeNeeds needs, Snapshot
   if (Result<void> sound = MirrorExpiry::check_rules(op); !sound) co_return sound;
   if (needs.gate == TreeNeeds::Gate::kSkip) co_return Result<void>();
   if (counters.trees.name_index != NameIndex::kComplete) co_return name_index_incomplete(counters);
-  const Result<void> done = co_await enter_gate(needs, pass, deadline);
+  const Result<void> done = co_await enter_gate(needs, pass, Urgency::kCanWait, deadline);
   op.sessions_below = pass.sessions_below();
   expiry_.find_expired(op);
   co_return done;
 }
 
-Task<Result<void>> Trees::enter_gate(TreeNeeds needs, SnapshotGate::Pass& pass, TimePoint deadline) {
+Task<Result<void>> Trees::enter_gate(TreeNeeds needs, SnapshotGate::Pass& pass, Urgency urgency, TimePoint deadline) {
   using enum TreeNeeds::Gate;
   std::vector<InodeId> directories;
   if (needs.changes_snapshots) directories.push_back(needs.tree);
   std::optional<TreeScope> freeze;
   if (needs.gate != kEnter)
     freeze = needs.gate == kFreezeAll ? TreeScope::everything() : TreeScope::below({needs.tree});
-  Result<void> done = co_await gate_.enter(pass, std::move(directories), freeze, deadline);
+  Result<void> done = co_await gate_.enter(pass, std::move(directories), freeze, urgency, deadline);
   if (done && needs.gate == kFreezeRecovered) done = co_await freezer_.check_all_recovered(freeze.value());
   co_return done;
 }
@@ -258,8 +259,10 @@ void Trees::refused(const Error& error) {
     return account ? account->escrow : std::vector<AccountRecord::Escrow>();
   };
   const std::vector<AccountRecord::Escrow> all = *core_.machine().read(ReadMode::kMemoryOnly, holders);
-  for (const AccountRecord::Escrow& escrow : all)
+  for (const AccountRecord::Escrow& escrow : all) {
     orders_.reclaim_escrow(escrow.session);
+    if (escrow.amount != Amount{}) lapses_.need(escrow.session, "it had a share of a quota that ran short");
+  }
 }
 
 // ---------------------------------------------------------------- reports

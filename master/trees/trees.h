@@ -45,7 +45,8 @@ class Trees {
   Task<Result<void>> prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoint deadline);
   // For the same, after `pass` has ended. `repeated`: as in MutationReply.
   Task<void> applied(InodeId directory, bool repeated);
-  // For all operations that have failed. If escrow was in the way, asks the mounts to return it.
+  // For all operations that have failed. If escrow was in the way, asks the mounts to return it, and ends the
+  // silent ones.
   void refused(const Error& error);
 
   // Adds the trash to the free space, and applies the limits of trees.
@@ -59,7 +60,7 @@ class Trees {
   Task<Result<void>> upgrade_to_level_12();
   Task<Result<void>> check_user(const MetaOp& op);
   Task<Result<void>> prepare_mirror(MirrorOp& op, TreeNeeds needs, SnapshotGate::Pass& pass, TimePoint deadline);
-  Task<Result<void>> enter_gate(TreeNeeds needs, SnapshotGate::Pass& pass, TimePoint deadline);
+  Task<Result<void>> enter_gate(TreeNeeds needs, SnapshotGate::Pass& pass, Urgency urgency, TimePoint deadline);
   Task<void> tend();
   Task<void> fill_clones();
   Task<void> keep_schedules();
@@ -69,6 +70,7 @@ class Trees {
   Task<void> rest(Duration time);
 
   MasterCore& core_;
+  Lapses& lapses_;
   Chunks& chunks_;
   Orders orders_;
   Freezer freezer_;

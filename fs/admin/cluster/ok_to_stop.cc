@@ -10,6 +10,7 @@
 #include "common/base/quantity.h"
 #include "fs/admin/cluster/ask_masters.h"
 #include "fs/admin/cluster/server_names.h"
+#include "fs/admin/cluster/silent_mounts.h"
 #include "fs/admin/cluster/survival_text.h"
 
 namespace cairn {
@@ -253,8 +254,10 @@ Task<Result<AllServers>> list_all_servers(RealWorld& world, std::vector<Address>
   if (!status) co_return status.error();
   SeenGroup group = co_await look_at_masters(world, masters);
   Survival survival = survival_of(status);
-  co_return AllServers{
-      .servers = std::move(status->servers), .group = std::move(group), .survival = std::move(survival)};
+  co_return AllServers{.servers = std::move(status->servers),
+                       .group = std::move(group),
+                       .survival = std::move(survival),
+                       .silent_mounts = silent_mount_lines(*status)};
 }
 
 Result<StoppingServers> choose_stopping(const AllServers& all, const std::vector<std::string>& names) {
@@ -301,6 +304,12 @@ StopOutlook stop_outlook(const AllServers& all, const StoppingServers& stopping,
     outlook.lines.emplace_back("if one more chunkserver fails meanwhile, new data cannot be written");
   if (!outlook.data_has_spare && all.survival.repairing)
     outlook.lines.emplace_back("repair is still at work: it is safer to wait until 'cairn status' ends with 'healthy'");
+  const auto leads = [](const SeenMaster& master) { return master.says && master.says->leading; };
+  if (!all.silent_mounts.empty() && std::ranges::any_of(stopping.masters, leads)) {
+    outlook.lines.emplace_back("under a new leader, silent mounts lose their locks and unsynced data more easily:");
+    for (const std::string& line : all.silent_mounts)
+      outlook.lines.push_back("  " + line);
+  }
   return outlook;
 }
 

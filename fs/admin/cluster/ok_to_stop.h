@@ -12,7 +12,8 @@ namespace cairn {
 struct AllServers {
   std::vector<ServerStatus> servers;
   SeenGroup group;
-  Survival survival;  // now
+  Survival survival;                            // now
+  std::vector<std::string> silent_mounts = {};  // silent_mount_lines()
 };
 Task<Result<AllServers>> list_all_servers(RealWorld& world, std::vector<Address> masters);
 

@@ -83,6 +83,7 @@ boost::json::array sessions_json(const StatusReply& status) {
                         {"domain", session.domain},
                         {"program", session.program},
                         {"idle_ms", session.idle_ms},
+                        {"lapsed", session.lapsed},
                         {"open_files", session.open_files},
                         {"shared_leases", session.shared_leases},
                         {"exclusive_leases", session.exclusive_leases},

@@ -21,7 +21,7 @@ Task<void> IdleChunks::run() {
         co_await room_.look([](Machine& machine) { return machine.sessions_with_open_chunks(); });
     if (!writers) continue;
     for (SessionId session : *writers) {
-      if (room_.core.machine().session(session)) co_await seal_idle_of(session);
+      if (room_.core.machine().session(session) && unheld_.has_reported(session)) co_await seal_idle_of(session);
     }
   }
 }

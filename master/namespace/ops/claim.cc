@@ -13,7 +13,7 @@ bool is_connected(const Transaction& tx, const Claim& claim) {
   return std::ranges::any_of(tx.sessions_before(), [&](const auto& entry) {
     if (!belongs_to(claim, entry.second)) return false;
     const std::optional<SessionRecord> session = tx.session(entry.first);
-    return session && !session->ended;
+    return session && !session->ended && !session->lapsed;
   });
 }
 

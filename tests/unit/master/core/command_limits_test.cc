@@ -47,6 +47,8 @@ TEST(CommandCodec, CommandsOfTreesHaveTheirDocumentedBytes) {
       {DeleteSnapshots{{3, 4}}, {1, 42, 2, 3, 4}},
       {FillDirectory{InodeId{3}, InodeId{4}}, {1, 43, 3, 4}},
       {UpgradeTrees{}, {1, 44}},
+      {SetSessionOwner{SessionId{3}, {"c", "p", 2}}, {1, 62, 3, 1, 'c', 1, 'p', 2}},
+      {SetLapsed{SessionId{3}, true}, {1, 63, 3, 1}},
       {KeepRemovedLinks{}, {1, 54}},
       {KeepRemovedSettings{}, {1, 59}},
       {RaiseLevel{13}, {1, 61, 13}},

@@ -42,7 +42,7 @@ TEST(OpenFiles, NothingIsLeftOfASessionThatHasEnded) {
 TEST(UnheldFiles, CountsFromTheFirstQuestionWhileNobodyWrites) {
   LeaseTable table;
   table.begin_term(1);
-  UnheldFiles unheld(table);
+  UnheldFiles unheld(table, nullptr);
   EXPECT_EQ(unheld.unheld_since(kFile, 1000), 1000u);
   EXPECT_EQ(unheld.unheld_since(kFile, 9000), 1000u);
   ASSERT_NE(table.make_exclusive_new(kAnna, kFile).duration_ms, 0u);
@@ -56,7 +56,7 @@ TEST(UnheldFiles, CountsFromTheFirstQuestionWhileNobodyWrites) {
 TEST(UnheldFiles, BeginsAgainAfterALeaseThatANewLeaderHasLearnedOfLate) {
   LeaseTable table;
   table.begin_term(1);
-  UnheldFiles unheld(table);
+  UnheldFiles unheld(table, nullptr);
   EXPECT_EQ(unheld.unheld_since(kFile, 1000), 1000u);
   ASSERT_TRUE(table.reclaim(kAnna, {{.inode = kFile, .exclusive = true}}));
   EXPECT_EQ(unheld.unheld_since(kFile, 10'000), 10'000u);
@@ -66,7 +66,7 @@ TEST(UnheldFiles, BeginsAgainAfterALeaseThatANewLeaderHasLearnedOfLate) {
 
 TEST(UnheldFiles, ForgetsWhatNobodyAsksAbout) {
   LeaseTable table;
-  UnheldFiles unheld(table, 1);
+  UnheldFiles unheld(table, nullptr, 1);
   EXPECT_EQ(unheld.unheld_since(kFile, 1000), 1000u);
   EXPECT_EQ(unheld.unheld_since(kOther, 2000), 2000u);
   EXPECT_EQ(unheld.unheld_since(kOther, 3000), 3000u);  // too many files to watch this one

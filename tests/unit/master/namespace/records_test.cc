@@ -137,6 +137,7 @@ TEST(Records, DamageIsRefused) {
   expect_damage_is_refused(CookieRecord{InodeId{1}, FileType::kFifo, "name"});
   expect_damage_is_refused(ChunkRef{});
   expect_damage_is_refused(SessionRecord{.host = "h"});
+  expect_damage_is_refused(SessionRecord{.owner = SessionOwner{"anna", "host:1", 2}, .lapsed = true});
   expect_damage_is_refused(SessionRecord{.keeps_journal = true, .numbers = InodeNumbers({{5, 6}})});
   expect_damage_is_refused(ServerRecord{.address = "a"});
   expect_damage_is_refused(ServerRecord{.address = "a", .host = "h"});

@@ -7,6 +7,7 @@ cairn_test(master_service_test
     freeze_test.cc
     journals_random_test.cc
     journals_test.cc
+    lapses_test.cc
     locks_test.cc
     open_at_master_test.cc
     recalls_failover_test.cc
