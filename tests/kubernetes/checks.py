@@ -190,7 +190,8 @@ def volumes_share_a_mount_and_nothing_else(lab, cairn):
     timed("100 volumes and their pod", lambda: start(lab, *map(cairn.claim, names), pod("user", "node1", *names, user=0, capabilities=["SYS_ADMIN"])))
     mounts = lab.mounts_on("node1")
     assert len(mounts) >= 101 and len({device for device, _ in mounts}) == 1
-    assert [session["host"] for session in cairn.cairn("status")["sessions"] if "cairn-csi" in session["mountpoint"]].count("node1") == 1
+    sessions = [session for session in cairn.cairn("status")["sessions"] if not session["lapsed"]]  # earlier checks kill mounts
+    assert [session["host"] for session in sessions if "cairn-csi" in session["mountpoint"]].count("node1") == 1
     shell("user", "touch /v1/file; test /v1/.. -ef /; ! ln /v1/file /v2/link; ! mknod /v1/disk b 8 0 || ! cat /v1/disk")
     for command in ("quota set /v1 --bytes 1T", "quota set /v1 --user 5 --bytes 1K", "clone -r /v2 /v1/copy"):
         assert re.search("noadmin|only root", answer := shell("user", f"cairn {command}", check=False)), answer

@@ -276,7 +276,7 @@ def all_calls_meet_on_one_file(cluster):
             break
     print(f"        {rounds} rounds; calls: {dict(sorted(calls.items()))}\n        known gaps: {dict(gaps)}", flush=True)
     log = cluster.log_text()
-    assert "session_fenced" not in log and "session_ended" not in log, "a mount has lost its session"
+    assert not any(f"session_{event}" in log for event in ("fenced", "lapsed", "ended")), "a mount has not answered in time"
 
 
 def three_mounts(cluster):

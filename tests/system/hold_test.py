@@ -92,6 +92,7 @@ def a_held_mount_survives_its_pods(cluster):
 def a_pod_that_comes_too_late_reports_the_losses(cluster):
     with Node(cluster, settings={}) as node:
         servers, _ = node.prepare("local", "up", "--dir", cluster.dir)
+        other = cluster.mount("other")
         pod, mount = node.pod()
         synced, unsynced = (os.open(f"{node.path}/{name}", os.O_RDWR | os.O_CREAT) for name in ("synced", "unsynced"))
         inode = os.fstat(unsynced).st_ino
@@ -105,8 +106,7 @@ def a_pod_that_comes_too_late_reports_the_losses(cluster):
         pod.kill()
         os.write(servers.stdin.fileno(), b"\n")
         assert servers.wait(PATIENCE) == 0
-        master_log = os.path.join(cluster.dir, "log", "master.log")
-        wait_for("the end of the session", lambda: b"master.session_expired" in get(master_log))
+        os.stat(f"{other}/unsynced")  # ends the session
         _, mount = node.pod()
         assert [error_of(os.fsync, fd) for fd in (unsynced, unsynced, synced)] == [errno.EIO, 0, 0]
         assert [f"inode={inode} " in line for line in wait_for("the report", lambda: mount.events("client.writes_lost"))] == [True]
@@ -247,7 +247,7 @@ def a_pod_of_another_cluster_does_not_take_over(cluster):
 
 
 def a_pod_with_another_host_name_keeps_the_claims(cluster):
-    with Node(cluster, settings={}) as node:
+    with Node(cluster, settings={"master": {"limits": {"session_grace": '"0"'}}}) as node:
         pod, _ = node.pod()
         run([CAIRN, "claim", "take", node.path])
         pod.kill()

@@ -217,7 +217,7 @@ def the_original_of_a_lost_copy_stays(cluster):
     """The removals wait for their paths until the session is replaced, so they reach the mount in the new one."""
     cluster.configure({"master": {"cluster": {"session_time": '"2 s"'}}})
     cluster.up()
-    mnt = cluster.mount()
+    mnt, other = cluster.mount(), cluster.mount("other")
     for name in ("removed", "renamed", "copy"):
         os.mknod(f"{mnt}/{name}")
     run([CAIRN, "sync", mnt])
@@ -232,7 +232,7 @@ def the_original_of_a_lost_copy_stays(cluster):
     os.kill(pid, signal.SIGSTOP)
     for name in servers:
         cluster.signal(name, signal.SIGCONT)
-    wait_for("the session to end", lambda: not any(s["mountpoint"] == mnt for s in cluster.status()["sessions"]))
+    os.stat(f"{other}/copy")  # ends the session
     cluster.signal("master", signal.SIGSTOP)
     os.kill(pid, signal.SIGCONT)
 
@@ -252,7 +252,7 @@ def the_original_of_a_lost_copy_stays(cluster):
 def mv_keeps_its_source_if_copies_are_lost(cluster):
     cluster.configure({"master": {"cluster": {"session_time": '"2 s"'}}})
     cluster.up()
-    mnt = cluster.mount()
+    mnt, other = cluster.mount(), cluster.mount("other")
     pid = int(cluster.mount_pids(mnt)["pid"])
     source, names = f"{mnt}-source", [f"{i:0250}" for i in range(400)]  # a pipe cannot hold half of these names
     os.mkdir(source)
@@ -264,7 +264,7 @@ def mv_keeps_its_source_if_copies_are_lost(cluster):
             mv.stdout.readline()
         os.kill(pid, signal.SIGSTOP)
         try:
-            wait_for("the session to end", lambda: not any(s["mountpoint"] == mnt for s in cluster.status()["sessions"]))
+            run(["ls", "-lR", other])  # ends the session
         finally:
             os.kill(pid, signal.SIGCONT)
         mv.communicate(timeout=PATIENCE)
@@ -275,7 +275,7 @@ def mv_keeps_its_source_if_copies_are_lost(cluster):
 def a_command_leaves_a_loss_to_the_next_fsync(cluster):
     cluster.configure({"master": {"cluster": {"session_time": '"2 s"'}}})
     cluster.up()
-    mnt = cluster.mount()
+    mnt, other = cluster.mount(), cluster.mount("other")
     pid = int(cluster.mount_pids(mnt)["pid"])
 
     def lose_a_name():
@@ -284,7 +284,7 @@ def a_command_leaves_a_loss_to_the_next_fsync(cluster):
         os.mkdir(f"{directory}/lost")
         os.kill(pid, signal.SIGSTOP)
         try:
-            wait_for("the session to end", lambda: not any(s["mountpoint"] == mnt for s in cluster.status()["sessions"]))
+            os.listdir(f"{other}/{os.path.basename(directory)}")  # ends the session
         finally:
             os.kill(pid, signal.SIGCONT)
         os.statvfs(mnt)  # waits for the next session

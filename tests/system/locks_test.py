@@ -519,10 +519,10 @@ def sqlite_without_its_lock_undoes_no_commit(cluster):
 # ---- failures of masters
 
 def the_first_calls_after_a_sleep_succeed(cluster):
-    """The masters have ended the session in the meantime. Programs that have lost nothing must not notice.
-    SQLite has lost the lock of its transaction, and must."""
+    """Another mount has needed a lock in the meantime, which has ended the session. Programs that have lost nothing
+    must not notice. SQLite has lost the lock of its transaction, and must."""
     cluster.up()
-    mnt = cluster.mount()
+    mnt, other = cluster.mount(), cluster.mount("second")
     os.mkdir(f"{mnt}/sqlite")
     committer = Player()
     assert committer.ask("sql", f"{mnt}/sqlite/db", "pragma journal_mode=wal") == "ok"
@@ -545,8 +545,9 @@ def the_first_calls_after_a_sleep_succeed(cluster):
     pid = int(cluster.mount_pids(mnt)["pid"])
     os.kill(pid, signal.SIGSTOP)
     cluster.stopped.add(pid)
-    time.sleep(7)  # a session lasts at least this long, and each check starts two programs
-    wait_for("the masters to end its session", lambda: not any(s["mountpoint"] == mnt for s in cluster.status()["sessions"]))
+    with open(f"{other}/sqlite/db", "r+b") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX)
+    assert not any(s["mountpoint"] == mnt for s in cluster.status()["sessions"])
     with concurrent.futures.ThreadPoolExecutor(len(calls)) as threads:
         results = {name: threads.submit(call) for name, call in calls.items()}
         locker.tell("set", "f", "w", 0, 0)

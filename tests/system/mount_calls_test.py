@@ -173,6 +173,7 @@ def umount_reports_losses_without_a_log_file(cluster):
     script = "import os, sys; os.write(os.open(sys.argv[1], os.O_WRONLY), b'data'); print(flush=True); sys.stdin.read()"
     mount = subprocess.Popen([CAIRN, "mount", "--foreground", "--mkdir", cluster.masters(), mnt], stderr=subprocess.DEVNULL)
     wait_for("the mount", lambda: run([CAIRN, "sync", mnt], check=False).returncode == 0)
+    other = cluster.mount("other")
     os.mknod(f"{mnt}/file")
     run([CAIRN, "sync", mnt])
     for name in servers:
@@ -184,7 +185,7 @@ def umount_reports_losses_without_a_log_file(cluster):
     os.kill(pid, signal.SIGSTOP)
     for name in servers:
         cluster.signal(name, signal.SIGCONT)
-    wait_for("the session to end", lambda: not cluster.status()["sessions"])
+    os.stat(f"{other}/file")  # ends the session
     os.kill(pid, signal.SIGCONT)
     writer.communicate()
     done = run([CAIRN, "umount", mnt], check=False)

@@ -182,7 +182,7 @@ def storm(cluster, options, count, seconds, each=3):
             total[name] = total.get(name, 0) + made
     print(f"        {sum(total.values())} operations ({min(total.values())} of the rarest kind)", flush=True)
     log = "".join(open(os.path.join(cluster.dir, "log", name), errors="replace").read() for name in os.listdir(os.path.join(cluster.dir, "log")))
-    assert "session_fenced" not in log, "a mount was fenced"
+    assert "session_fenced" not in log and "session_lapsed" not in log, "a mount has not answered in time"
     assert sorted(os.listdir(f"{mounts[0]}/d1")) == sorted(os.listdir(f"{mounts[1]}/d1"))
     for name in FILES:
         with open(f"{mounts[0]}/{name}", "rb") as one, open(f"{mounts[1]}/{name}", "rb") as two:

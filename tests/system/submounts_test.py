@@ -1,7 +1,9 @@
 """Filesystems that are mounted inside a mount stay mounted, and cached files stay cached, whatever other mounts do
 nearby."""
 
+import contextlib
 import errno
+import fcntl
 import os
 import signal
 
@@ -25,6 +27,7 @@ def a_submount_survives_others(cluster, options=""):
     other, mount = cluster.mount("other"), cluster.mount("mnt", options)
     os.makedirs(f"{other}/home/private")
     os.makedirs(f"{other}/full/inside")
+    os.mknod(f"{other}/lock")
 
     def fail_to_remove():
         with fails(errno.ENOTEMPTY):
@@ -34,22 +37,36 @@ def a_submount_survives_others(cluster, options=""):
         with fails(errno.ENOTEMPTY):
             os.rename(f"{other}/home", f"{other}/full")
 
-    def lose_the_session():
+    @contextlib.contextmanager
+    def stopped(new_mode):
         record = cluster.mount_pids(mount)
         processes = [int(record["guardian_pid"]), int(record["pid"])]
         try:
             for pid in processes:
                 os.kill(pid, signal.SIGSTOP)
-            os.chmod(f"{other}/home", 0o750)  # returns when the masters have ended the session
+            os.chmod(f"{other}/home", new_mode)  # returns when the session has lapsed
+            yield
         finally:
             for pid in reversed(processes):
                 os.kill(pid, signal.SIGCONT)
-        wait_for_data("the new mode", lambda: os.stat(f"{mount}/home").st_mode & 0o777 == 0o750)
+        wait_for_data("the new mode", lambda: os.stat(f"{mount}/home").st_mode & 0o777 == new_mode)
+
+    def let_the_session_lapse():
+        with stopped(0o751):
+            pass
+
+    def lose_the_session():
+        held = os.open(f"{mount}/lock", os.O_RDONLY)
+        fcntl.flock(held, fcntl.LOCK_EX)
+        with stopped(0o750), open(f"{other}/lock") as wanted:
+            fcntl.flock(wanted, fcntl.LOCK_EX)
+        with fails(errno.EIO):
+            os.close(held)
 
     steps = [fail_to_rename, lambda: run([CAIRN, "remount", mount]), fail_to_remove, lambda: change_neighbors(other, mount, "job")]
     with tmpfs_on(f"{mount}/home/private"):
         write(f"{mount}/home/private/secret", b"text")
-        for number, step in enumerate(steps + ([] if options else [lose_the_session])):
+        for number, step in enumerate(steps + ([] if options else [let_the_session_lapse, lose_the_session])):
             assert os.path.ismount(f"{mount}/home/private")
             step()
             assert read(f"{mount}/home/private/secret") == b"text", number
