@@ -239,7 +239,8 @@ void ControlService::add_silent_mounts(StatusReply& reply) const {
   for (const InodeId inode : core_.machine().locked_inodes(InodeId(), kLockedCountedMax)) {
     const InodeLocks locks = core_.machine().locks(inode);
     for (SessionStatus& mount : reply.silent_mounts)
-      mount.locked_files += std::ranges::count(locks.all(), mount.session, &FileLock::session) > 0;
+      mount.locked_files += leases_.exclusive_holder(inode) != mount.session &&
+                            std::ranges::count(locks.all(), mount.session, &FileLock::session) > 0;
   }
 }
 

@@ -186,6 +186,13 @@ void Lapses::need_inode(SessionId holder, InodeId inode) {
   if (is_silent(holder)) need(holder, "it held inode " + to_string(inode) + ", which was needed");
 }
 
+Result<void> Lapses::need_for_snapshot(SessionId holder, Urgency urgency) {
+  need(holder, "a snapshot or a quota needed its changes", urgency);
+  if (!is_silent(holder) || states_.at(holder).needed) return {};
+  return Error(ErrorCode::kOverload, "the mount " + mount_name(core_.machine(), holder) +
+                                         " was writing there, and is silent; its session ends after five minutes");
+}
+
 Task<void> Lapses::end_when_due(SessionId holder, std::string reason) {
   if (returned_at_ > now() - session_time()) (void)co_await tasks_.sleep_until(returned_at_ + session_time());
   if (is_silent(holder)) co_await end(holder, std::move(reason));

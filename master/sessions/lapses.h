@@ -69,6 +69,8 @@ class Lapses {
   // an outage may be ending. Then the holder first gets the session time to return, too.
   void need(SessionId holder, const std::string& reason, Urgency urgency = Urgency::kNow);
   void need_inode(SessionId holder, InodeId inode);
+  // Like need(). kOverload, which names the mount, if the holder is silent and is not being ended yet.
+  Result<void> need_for_snapshot(SessionId holder, Urgency urgency);
   // Like need(), and waits until the holder has ended or returned. kOverload at the deadline.
   Task<Result<void>> wait_gone(SessionId holder, std::string reason, TimePoint deadline);
 

@@ -120,10 +120,12 @@ Task<Result<void>> Freezer::try_freeze(Turn& turn, TreeScope scope, Urgency urge
   const Result<std::set<SessionId>> writers = co_await find_writers(scope, {});
   if (!writers) co_return writers.error();
   orders_.flush(*writers);
-  const auto need = [&](SessionId writer) {
-    lapses_.need(writer, "a snapshot or a quota needed its changes", urgency);
+  const auto may_wait = [&](SessionId writer) {
+    const Result<void> waits = lapses_.need_for_snapshot(writer, urgency);
+    turn.is_put_off_ = !waits;
+    return waits;
   };
-  Result<void> done = co_await orders_.wait_done(*writers, deadline, need);
+  Result<void> done = co_await orders_.wait_done(*writers, deadline, may_wait);
   if (done) done = co_await wait_recovered(scope, deadline);
   if (done) done = co_await take(turn, deadline);
   if (!done) co_return done;
@@ -139,7 +141,7 @@ Task<Result<void>> Freezer::freeze(Turn& turn, TreeScope scope, Urgency urgency,
     if (!frozen) turn.end();
     if (!frozen.failed_with(ErrorCode::kOverload)) co_return frozen;
     co_await pause();
-    if (now() + kFreezeAgain >= deadline) co_return frozen;
+    if (turn.is_put_off_ || now() + kFreezeAgain >= deadline) co_return frozen;
   }
 }
 

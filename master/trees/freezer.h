@@ -36,6 +36,7 @@ class Freezer {
     Semaphore::Permit permit_;
     Freezer* frozen_ = nullptr;
     uint64_t sessions_below_ = 0;
+    bool is_put_off_ = false;  // by a silent mount, so another attempt would fail, too
   };
   // kBusy if a dead mount has open chunks in the scope. freeze() ignores those whose servers are down.
   Task<Result<void>> check_all_recovered(TreeScope scope);

@@ -74,7 +74,7 @@ void Orders::announce() {
 }
 
 Task<Result<void>> Orders::wait_done(std::set<SessionId> sessions, TimePoint deadline,
-                                     std::function<void(SessionId)> is_late) {
+                                     std::function<Result<void>(SessionId)> may_wait) {
   struct Awaited {
     SessionId session;
     std::shared_ptr<Mount> mount;
@@ -88,7 +88,7 @@ Task<Result<void>> Orders::wait_done(std::set<SessionId> sessions, TimePoint dea
   Clock& clock = core_.world().clock();
   for (const auto& [session, mount, number] : all) {
     while (mount->done < number && core_.machine().session(session)) {
-      if (is_late) is_late(session);
+      if (Result<void> waits = may_wait ? may_wait(session) : Result<void>(); !waits) co_return waits;
       if (clock.now() >= deadline)
         co_return Error(ErrorCode::kOverload, "the mount " + name_of(session) + " did not write its data back in time");
       (void)co_await reported_.wait_until(clock, std::min(deadline, clock.now() + kEndedLook));

@@ -30,9 +30,9 @@ class Orders {
   void announce();
   // Waits until these sessions have carried out their current order or a later one, or have ended. kOverload, with the
   // mount and the reason, if one has failed or is late.
-  // `is_late` is called regularly for each session that has not done so.
+  // `may_wait` is called regularly for each session that is late. Its error ends the wait.
   Task<Result<void>> wait_done(std::set<SessionId> sessions, TimePoint deadline,
-                               std::function<void(SessionId)> is_late = nullptr);
+                               std::function<Result<void>(SessionId)> may_wait = nullptr);
   void reclaim_escrow(SessionId session);
 
   // "host:/mountpoint"

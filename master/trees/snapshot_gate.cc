@@ -48,12 +48,10 @@ Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> director
     return touched_by_snapshots(records, directories);
   };
   std::vector<Touched> touched = *core_.machine().read(ReadMode::kMemoryOnly, find);
-  // A recall would end a silent holder immediately.
+  // First, because a recall would end a silent holder whatever the urgency.
   for (const Touched& object : touched) {
-    const SessionId holder = kept_.leases.exclusive_holder(object.inode).value_or(SessionId());
-    if (urgency == Urgency::kNow || !kept_.lapses.is_silent(holder)) continue;
-    kept_.lapses.need(holder, "a snapshot needed its changes", urgency);
-    co_return Error(ErrorCode::kOverload, "the mount " + mount_name(core_.machine(), holder) + " is silent");
+    done = kept_.lapses.need_for_snapshot(kept_.leases.exclusive_holder(object.inode).value_or(SessionId()), urgency);
+    if (!done) co_return done;
   }
   pass.change_ = kept_.recalls.begin({}, std::move(touched));
   done = co_await kept_.recalls.ask_all(pass.change_.id(), deadline);

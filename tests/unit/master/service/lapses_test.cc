@@ -93,9 +93,10 @@ class LapsesTest : public ::testing::Test {
 
 TEST_F(LapsesTest, ASilentMountKeepsItsLockAndItsExclusiveLease) {
   lock(anna_);
-  ASSERT_TRUE(anna_.ask(WriteLeaseRequest{.inode = file_}));
+  const InodeId written = make("g");
+  ASSERT_TRUE(anna_.ask(WriteLeaseRequest{.inode = written}));
   pass(20s);
-  ASSERT_TRUE(bert_.ask(ListLocksRequest{.inode = file_}));  // no need
+  ASSERT_TRUE(bert_.ask(ListLocksRequest{.inode = written}));  // no need
   const StatusReply status = bert_.ask(StatusRequest{}).value();
   ASSERT_EQ(status.silent_mounts.size(), 1U);
   EXPECT_EQ(status.silent_mounts[0].host, "anna");
