@@ -100,6 +100,7 @@ cairn_test(sim_test
     shared_files_test.cc
     sharing_test.cc
     shortage_test.cc
+    silent_mount_test.cc
     sim_coherence_test.cc
     sleep_test.cc
     slow_link_test.cc

@@ -181,6 +181,7 @@ TEST_P(KernelNames, ANameThatBothMountsHaveRenamedDoesNotKeepARemovedFile) {
 }
 
 TEST_P(KernelNames, ADirectoryThatIsLostWithTheSessionDoesNotLookRemoved) {
+  silence_ends_sessions_ = true;
   start_with_submount({.names_local = true});
   const SimKernel::InodePtr removed = run(1, kernel(1).hold("/jobs")).value;
   for (const char* path : {"/own", "/own/a", "/own/b"}) {

@@ -137,6 +137,7 @@ TEST_P(RacingRenames, ARaceDuringARetryGivesNoEstale) {
 }
 
 TEST_F(Kernels, AnUnlinkFailsIfAnEarlierCopyIsLostMeanwhile) {
+  silence_ends_sessions_ = true;
   start(settings(), {.names_local = true});
   cluster_->simulator().run_for(2s);
   ASSERT_EQ(0, run(0, kernel(0).fsync(open(0, "/original"))));

@@ -12,6 +12,7 @@ class SignalledCalls : public Kernels, public testing::WithParamInterface<bool> 
   void SetUp() override {
     SimKernelSettings one_thread = settings();
     one_thread.thread = 7;
+    silence_ends_sessions_ = true;
     start(one_thread, {.names_local = GetParam()});
     cluster_->simulator().run_for(2s);
     ASSERT_EQ(0, run(0, kernel(0).mkdir("/d")));

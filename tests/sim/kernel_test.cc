@@ -98,6 +98,7 @@ TEST_F(Kernels, ASynchronousAppendKeepsStoresIntoItsRecord) {
 }
 
 TEST_F(Kernels, ASyncOfTheMountReportsStoresThatWereLostWithTheSession) {
+  silence_ends_sessions_ = true;
   start(settings());
   const SimKernel::FilePtr file = open(0, "/file");
   write(0, file, 0, "old");
@@ -360,6 +361,7 @@ TEST_F(Kernels, LocksHoldOnBothMounts) {
 
 // The kernel reports only a short count if a later part of a call fails.
 TEST_F(Kernels, ALossInTheMiddleOfALargeWriteIsReported) {
+  silence_ends_sessions_ = true;
   start(settings());
   SimKernel::FilePtr file = open(0, "/x");
   const std::string data(8 * kMiB, 'a');
@@ -383,6 +385,7 @@ TEST_F(Kernels, ALossInTheMiddleOfALargeWriteIsReported) {
 
 // To the mount, sendfile(2) is a series of such writes. The kernel hides the error of each but the first.
 TEST_F(Kernels, ALossInTheMiddleOfASendfileIsReported) {
+  silence_ends_sessions_ = true;
   start(settings());
   const SimKernel::FilePtr file = open(0, "/x");
   const std::string pipe(64 * kKiB, 'a');

@@ -274,7 +274,11 @@ TEST_F(Locks, WhoLostThemIsToldOnce) {
 }
 
 // The first call after a machine was suspended finds that the session has ended.
-TEST_F(Locks, AfterASleepOnlyWhoHadOneIsTold) {
+struct LocksWithoutGrace : Locks {
+  LocksWithoutGrace() : Locks({.mounts = 2, .master = {.session_grace = 0s, .log_segment_bytes = kMiB}}) {}
+};
+
+TEST_F(LocksWithoutGrace, AfterASleepOnlyWhoHadOneIsTold) {
   for (bool first : {true, false}) {
     ASSERT_TRUE(got(0, posix(1, kExclusive, 0, 9)));
     FS::HandleId holder = std::exchange(handles_[0], open(0));

@@ -19,6 +19,7 @@ class LostSession : public testing::TestWithParam<SessionEnd> {
 
   LostSession() {
     SimClusterOptions options;
+    options.master.session_grace = 0s;
     options.client.names_local = true;
     options.before_mount = [this](size_t, ClientOptions& client) {
       if (!memory_file_) memory_file_ = OwnedFile(*StateMemory::create(client.write_buffer_bytes));
@@ -269,7 +270,7 @@ class LostLock : public testing::TestWithParam<WaitingChange> {
   }
   // `silence`: how long the mount is cut off before the change begins.
   static void expect_no_effect(Duration silence) {
-    SimCluster cluster(5, {.mounts = 2});
+    SimCluster cluster(5, {.mounts = 2, .master = {.session_grace = 0s, .log_segment_bytes = kMiB}});
     ASSERT_TRUE(cluster.start());
     const auto run = [&cluster]<class Call>(size_t mount, Call call) {
       return *cluster.run<Result<void>>(mount, call);

@@ -158,7 +158,7 @@ TEST_F(OneOpenFile, AFlippedByteOnAnyServerDoesNotHoldUpTheRecoveryOfADeadWriter
 }
 
 TEST_F(OneOpenFile, TheReplicaWithMostIsWhatADeadWriterLeft) {
-  SimCluster cluster(11, {.mounts = 2});
+  SimCluster cluster(11, {.mounts = 2, .master = {.session_grace = 0s, .log_segment_bytes = kMiB}});
   ASSERT_TRUE(cluster.start());
   die_with_a_write_on_one_replica(cluster);
   cluster.simulator().run_for(20s);

@@ -116,9 +116,9 @@ TEST_F(ReturnedServer, ItsCopyOfADeadWritersChunkIsUsedAfterAllWereRemoved) {
   remove_by_force(removed);
   ASSERT_EQ(chunk_of("f").chunk.state, ChunkState::kOpen);
   revive(removed[0]);
-  seal();
-  cluster().start_mount(0);
+  cluster().start_mount(0);  // this ends its previous session
   ASSERT_TRUE(cluster().wait_for_mount(0));
+  seal();
   expect_intact();
 }
 
@@ -156,9 +156,9 @@ TEST_F(ReturnedServer, ItsCopyIsUsedAfterAllWereRemovedDuringAVersionBump) {
   pass(5s);
   ASSERT_TRUE(chunk_of("f").chunk.pending);
   revive(removed[0]);
-  seal();
-  cluster().start_mount(0);
+  cluster().start_mount(0);  // this ends its previous session
   ASSERT_TRUE(cluster().wait_for_mount(0));
+  seal();
   expect_intact();
 }
 

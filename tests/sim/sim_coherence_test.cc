@@ -492,7 +492,11 @@ TEST_F(Coherence, AChunkThatWasOnlyToBeSealedMayBeSomebodyElsesByThen) {
 }
 
 // The mount may have requested a chunk in the previous session: its data is lost, and there is nothing left to send.
-TEST_F(Coherence, AnFsyncEndsWithItsSession) {
+struct CoherenceWithoutGrace : Coherence {
+  CoherenceWithoutGrace() : Coherence({.mounts = 2, .master = {.session_grace = 0s, .log_segment_bytes = kMiB}}) {}
+};
+
+TEST_F(CoherenceWithoutGrace, AnFsyncEndsWithItsSession) {
   InodeId file;
   FS::HandleId ours = create(0, "f", &file);
   write(0, ours, 0, "before");

@@ -119,6 +119,7 @@ TEST_F(SnapshotScope, TheRecoveryOfADeadMountDelaysOnlyItsOwnTree) {
   ASSERT_TRUE(at_once(in_, SnapshotOp{.name = "seals"}));
   const SessionId dead = chunk_of(outside_).session;
   cluster_.mount_node(2).crash(Crash::kProcess);
+  cluster_.start_mount(2);
   ASSERT_TRUE(cluster_.simulator().run_until([&] { return !machine().session(dead); }, 20s));
   for (size_t i = 0; i < cluster_.servers(); ++i)
     cluster_.server(i).pause();

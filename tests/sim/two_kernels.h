@@ -29,6 +29,7 @@ class Kernels : public testing::Test {
   void start(SimKernelSettings settings, ClientOptions client = {}) { start({settings, settings}, std::move(client)); }
   void start(std::array<SimKernelSettings, 2> settings, ClientOptions client = {}) {
     SimClusterOptions options{.mounts = 2, .client = std::move(client), .kernels = true};
+    if (silence_ends_sessions_) options.master.session_grace = 0s;
     options.on_mount = [this](size_t i, World& world, FileSystem& fs) {
       auto mount = std::make_unique<KernelMount>(world, fs, kernel(i), nullptr, i == 1 && second_is_read_only_,
                                                  i == 1 ? second_inotify_ : InotifyMode::kOff);
@@ -91,6 +92,7 @@ class Kernels : public testing::Test {
   // Number of files without a name.
   uint64_t kept() { return cluster_->master_server()->machine().counters().orphans; }
 
+  bool silence_ends_sessions_ = false;
   bool second_is_read_only_ = false;
   InotifyMode second_inotify_ = InotifyMode::kOff;
   std::array<KernelMount*, 2> mounts_{};  // until their nodes crash

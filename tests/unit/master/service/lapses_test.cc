@@ -21,10 +21,7 @@ class LapsesTest : public ::testing::Test {
   static inline const FileLock kLock{.owner = 7, .mode = LockMode::kExclusive, .end = kLockRangeEnd};
 
   explicit LapsesTest(Duration grace = 1h, bool finalized = true)
-      : master_(1, {.begin_finalized = finalized,
-                    .session_time = kSessionTime,
-                    .session_grace = grace,
-                    .log_segment_bytes = kMiB}) {
+      : master_(1, {.begin_finalized = finalized, .session_time = kSessionTime, .session_grace = grace}) {
     renew(anna_);
     file_ = make("f");
   }

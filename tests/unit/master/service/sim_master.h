@@ -7,6 +7,7 @@
 //   EXPECT_FALSE(cluster.done(made, 500ms));
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -37,6 +38,8 @@ class SimMaster {
     settings_.folder = "/master";
     settings_.listen = "master:9400";
     settings_.make_cluster = true;
+    // Filling larger segments with zeros would take most of a test's time.
+    settings_.log_segment_bytes = std::min<uint64_t>(settings_.log_segment_bytes, 1 << 20);
     settings_.state.open_kv = open_memory_store;
     start();
   }
