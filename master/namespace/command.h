@@ -89,7 +89,7 @@ struct SessionOwner {
   std::string peer;         // the address of a connection, with the port
   uint8_t role = 0;         // PeerRole
 
-  std::string host() const { return peer.substr(0, peer.rfind(':')); }
+  std::string host() const { return peer.substr(0, peer.find_last_of(":#")); }  // '#': in simulations
 };
 // Only sessions with an owner can lapse. kSessionEnded if there is no such session, here and for SetLapsed.
 struct SetSessionOwner {

@@ -1,4 +1,5 @@
-// Needs that end the session of a silent mount, in a complete cluster. lapses_test.cc has those that need only a master.
+// Needs that end the session of a silent mount, in a complete cluster. lapses_test.cc has those that need only a
+// master.
 #include <chrono>
 #include <gtest/gtest.h>
 
