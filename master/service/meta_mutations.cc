@@ -175,12 +175,15 @@ Task<Result<void>> MetaMutations::wait_for_others(const MutateRequest& request, 
                                                   ChangeId change, TimePoint deadline) {
   const SessionId session = request.session;
   TimePoint until = deadline;
-  // Called before each wait. The operation that closes a cycle of waits is recalled already, so its wait is short.
+  // Called before each wait. The operation that closes a cycle of waits is recalled already, so its wait is short. But
+  // its recalls outlast it, so the wait for answers also looks for later recalls.
   const auto limit = [&] {
     if (blocks_recall(session, what)) until = std::min(until, now() + kBlockingMax);
     return until;
   };
-  Result<void> able = co_await kept_.recalls.ask_all(change, limit());
+  std::function<TimePoint()> shorten;
+  if (what.blocks_write_back) shorten = limit;
+  Result<void> able = co_await kept_.recalls.ask_all(change, deadline, std::move(shorten));
   for (const ChangedInode& changed : what.inodes) {
     if (able && changed.recall == RecallKind::kExclusive)
       able = co_await chunks_.wait_recovered(changed.inode, limit());

@@ -12,6 +12,7 @@ constexpr Duration kTakeWait = std::chrono::seconds(20);          // then the cl
 constexpr Duration kTakeMargin = std::chrono::milliseconds(500);  // before the request's own deadline
 constexpr size_t kRecallsMax = 1024;                              // in one answer
 constexpr size_t kTakenBackAtOnce = 1024;                         // a kernel drops so many inodes in about 0.1 s
+constexpr Duration kShortenPeriod = std::chrono::milliseconds(500);
 constexpr Duration kLookPeriod = std::chrono::seconds(1);
 // If this process did not run for so long, it could not receive answers, and missing ones do not count.
 constexpr Duration kStoodStill = std::chrono::seconds(1);
@@ -167,7 +168,7 @@ void Recalls::tell(const std::vector<LeaseTable::Asked>& asked) {
   }
 }
 
-Task<Result<void>> Recalls::ask_all(ChangeId change, TimePoint deadline) {
+Task<Result<void>> Recalls::ask_all(ChangeId change, TimePoint deadline, std::function<TimePoint()> shorten) {
   for (;;) {
     std::vector<LeaseTable::Asked> asked = table_.recalls_for(change);
     if (asked.empty()) co_return Result<void>();
@@ -175,8 +176,10 @@ Task<Result<void>> Recalls::ask_all(ChangeId change, TimePoint deadline) {
     while (table_.pending(change) > 0) {
       std::unique_ptr<Condition>& complete = changes_[change];
       if (!complete) complete = std::make_unique<Condition>(core_.world().executor());
-      Result<void> waited = co_await complete->wait_until(core_.world().clock(), deadline);
-      if (waited) continue;
+      if (shorten) deadline = shorten();
+      const TimePoint until = shorten ? std::min(deadline, core_.world().clock().now() + kShortenPeriod) : deadline;
+      const Result<void> waited = co_await complete->wait_until(core_.world().clock(), until);
+      if (waited || until < deadline) continue;
       const auto silent = std::ranges::find_if(
           asked, [this](const LeaseTable::Asked& one) { return table_.recalled(one.session, one.recall.inode); });
       if (silent != asked.end()) blame(silent->session);

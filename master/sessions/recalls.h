@@ -83,8 +83,9 @@ class Recalls {
     ChangeId id_ = 0;
   };
   Change begin(SessionId by, std::vector<Touched> touched);
-  // Sends the recalls that the change requires, and waits for all answers.
-  Task<Result<void>> ask_all(ChangeId change, TimePoint deadline);
+  // Sends the recalls that the change requires, and waits for all answers. `shorten` is called twice per second, and
+  // may return an earlier deadline.
+  Task<Result<void>> ask_all(ChangeId change, TimePoint deadline, std::function<TimePoint()> shorten = nullptr);
   // Waits until no other change of this inode is under way.
   Task<Result<void>> wait_no_others(ChangeId change, InodeId inode, TimePoint deadline);
   // If another session holds the inode exclusively, waits until it has committed what it has written.

@@ -453,5 +453,19 @@ TEST_F(RecallsTest, AReaderThatIsNotAskedHasNoLeaseOnTheOldState) {
   }
 }
 
+// Neither kernel can answer a recall during its truncation. Found by simulation seed 420133 with kernels.
+TEST(CrossedTruncations, BothEndSoon) {
+  SimMaster master(1, {});
+  SimClient anna(master, "anna");
+  SimClient bert(master, "bert");
+  const InodeId file = anna.mutate(create("f")).value().attributes.inode;
+  ASSERT_TRUE(bert.ask(GetAttributesRequest{.inode = file}));
+  const auto first = anna.begin_mutation(SetAttributesOp{.inode = file, .size = 1});
+  master.simulator().run_for(milliseconds(100));
+  EXPECT_EQ(bert.mutate(SetAttributesOp{.inode = file, .size = 2}).code(), ErrorCode::kBusy);
+  ASSERT_TRUE(master.done(first, seconds(1)));
+  EXPECT_EQ((**first).code(), ErrorCode::kBusy);
+}
+
 }  // namespace
 }  // namespace cairn
