@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/proto/release_level.h"
 #include "common/rpc/leader_hint.h"
 #include "common/rpc/retry.h"
 #include "common/rpc/rpc_typed.h"
@@ -222,6 +223,7 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   const bool parts_were_apart = request.space.parts_apart;
   request.proof = proof_.value();
   request.builds_parts = true;
+  request.level = kReleaseLevel;
   master.losses = proof_.losses();
   auto answer = co_await typed_call(master.client, std::move(request), call_options());
   if (!answer) co_return answer.error();

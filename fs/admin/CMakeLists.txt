@@ -7,6 +7,7 @@ cairn_library(admin
     changes/change_lists.cc
     changes/position_file.cc
     cluster/exports.cc
+    cluster/finalize.cc
     cluster/group_changes.cc
     cluster/health.cc
     cluster/master_group.cc

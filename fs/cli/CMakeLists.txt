@@ -14,6 +14,7 @@ cairn_executable(cairn
     cmd_doctor.cc
     cmd_events.cc
     cmd_export.cc
+    cmd_finalize.cc
     cmd_fsck.cc
     cmd_goal.cc
     cmd_info.cc

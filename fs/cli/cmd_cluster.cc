@@ -143,7 +143,7 @@ void add_certificate_options(CLI::App& command, ClusterArguments& arguments, con
 
 void add_cluster_commands(CLI::App& app, Action& action) {
   auto arguments = std::make_shared<ClusterArguments>();
-  CLI::App* cluster = app.add_subcommand("cluster", "Manage the certificates of a cluster");
+  CLI::App* cluster = app.add_subcommand("cluster", "Manage the certificates of a cluster, and finalize an upgrade");
   cluster->require_subcommand(1);
   CLI::App* init_command = cluster->add_subcommand("init", "Create the certificate authority of a cluster");
   init_command
@@ -176,6 +176,7 @@ void add_cluster_commands(CLI::App& app, Action& action) {
   show_command->add_flag("--json", arguments->json, "Print JSON");
   set_action(*show_command, action, [arguments] { return show(*arguments); });
   add_revoke_commands(*cluster, action);
+  add_finalize_command(*cluster, action);
 }
 
 }  // namespace cairn

@@ -109,6 +109,16 @@ void print_versions(const StatusReply& status, const SeenGroup& group) {
   print_line("\nseveral versions run: {}", fmt::format("{}", fmt::join(versions, "; ")));
 }
 
+void print_downgrade(const FormatStatus& format) {
+  if (format.finalized) return print_line("downgrade: not possible, because the cluster is finalized");
+  if (!format.obstacles.empty()) {
+    return print_line("downgrade: to {} is possible. 'cairn cluster finalize' must wait: {}", format.previous,
+                      fmt::format("{}", fmt::join(format.obstacles, ", ")));
+  }
+  print_line("downgrade: to {} is possible until 'cairn cluster finalize', or for another {}", format.previous,
+             rough_duration_text(std::max<uint64_t>(format.finalizes_in_ms / 1000, 1) * 1000));
+}
+
 void print_verdict(const ClusterStatus& status) {
   const Survival survival = survival_of(status.leader);
   print_line("\nsurvives: {}", survival_line(status));
@@ -181,6 +191,7 @@ void print(const StatusReply& status, const SeenGroup& group) {
     print_line("compression: saves about {} on the disks", human_bytes(saved));
   if (status.backup_age_ms == 1) print_line("metadata backup: up to date");
   if (status.backup_age_ms > 1) print_line("metadata backup: {} old", rough_duration_text(status.backup_age_ms));
+  if (status.format) print_downgrade(*status.format);
   if (!status.mirrors.empty()) {
     print_line("");
     print_mirrors(status.mirrors);

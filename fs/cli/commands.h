@@ -59,6 +59,7 @@ void add_remount_commands(CLI::App& app, Action& action);
 void add_local_commands(CLI::App& app, Action& action);      // local up|down|status
 void add_cluster_commands(CLI::App& app, Action& action);    // cluster init|issue|token|show|revoke|revoked
 void add_revoke_commands(CLI::App& parent, Action& action);  // revoke, revoked
+void add_finalize_command(CLI::App& cluster, Action& action);
 void add_join_command(CLI::App& app, Action& action);
 void add_status_command(CLI::App& app, Action& action);
 void add_top_command(CLI::App& app, Action& action);

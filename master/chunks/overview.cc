@@ -106,6 +106,16 @@ ColdStatus Overview::cold(const std::string& label) const {
   return cold_status(room_, survival_, label);
 }
 
+std::vector<ServerRelease> Overview::releases() const {
+  std::vector<ServerRelease> out;
+  const ServerTable& servers = room_.servers;
+  for (ServerId id : servers.ids()) {
+    const LiveServer& server = *servers.find(id);
+    if (!servers.gone(id) || servers.sends_heartbeats(server)) out.push_back({server.address, server.level});
+  }
+  return out;
+}
+
 std::vector<ServerStatus> Overview::servers() const {
   std::vector<ServerStatus> out;
   const ServerTable& servers = room_.servers;

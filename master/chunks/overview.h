@@ -25,6 +25,11 @@
 
 namespace cairn {
 
+struct ServerRelease {
+  std::string address;
+  std::optional<uint8_t> level;  // as in LiveServer
+};
+
 class Overview {
  public:
   Overview(const ChunkRoom& room, const DownCopies& down, const SurvivalWatch& survival, const Repair& repair,
@@ -35,6 +40,8 @@ class Overview {
   std::vector<ServerStatus> servers_with_disks() const;
   // One page of them.
   ServerDisksReply server_disks(const ServerDisksRequest& request) const;
+  // Of the chunkservers that run, or may only be restarting.
+  std::vector<ServerRelease> releases() const;
   // The replicas, or the parts.
   std::vector<ReplicaInfo> replicas(const ChunkRecord& chunk) const;
   RepairStatus repair_status() const;

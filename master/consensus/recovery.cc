@@ -181,7 +181,8 @@ Result<bool> Recovery::open_state_in_place() {
   if (is_marked_damaged(disk_, out_.folder.state_folder()) && can_rebuild_state()) return false;
   out_.checkpoints->pass_on_sums(out_.folder.state_folder());
   Result<LogIndex> index = machine_.open(out_.folder.state_folder());
-  if (is_shortage(index)) return index.error();
+  // The state of a newer release must stay as it is.
+  if (is_shortage(index) || index.failed_with(ErrorCode::kNotSupported)) return index.error();
   if (!index) {
     log_warning("state.unusable", "directory={} error={}", out_.folder.state_folder(), quoted(index.error().message()));
     return false;

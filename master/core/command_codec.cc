@@ -7,6 +7,8 @@
 
 #include "common/namespace/field_codec.h"
 #include "common/proto/codec.h"
+#include "master/namespace/newer_format.h"
+#include "master/namespace/records.h"
 
 namespace cairn {
 
@@ -239,7 +241,7 @@ constexpr uint8_t kFormatVersion = 1;
 template <size_t kIndex = 0>
 Result<Command> decode_alternative(size_t index, std::string_view bytes) {
   if constexpr (kIndex == std::variant_size_v<CommandVariant>) {
-    return Error(ErrorCode::kCorrupt, "unknown command number " + std::to_string(index));
+    return newer_format("unknown command number " + std::to_string(index));
   } else {
     if (index != kIndex) return decode_alternative<kIndex + 1>(index, bytes);
     using T = std::variant_alternative_t<kIndex, CommandVariant>;
@@ -286,11 +288,14 @@ bool holds_secret(std::string_view bytes) {
 
 Result<Command> decode_command(std::string_view bytes) {
   if (bytes.size() < 2) return Error(ErrorCode::kCorrupt, "truncated command");
-  if (static_cast<uint8_t>(bytes[0]) != kFormatVersion) {
-    return Error(ErrorCode::kCorrupt,
-                 "unsupported command format " + std::to_string(static_cast<uint8_t>(bytes[0])) + "; supported: 1");
+  if (const auto format = static_cast<uint8_t>(bytes[0]); format != kFormatVersion) {
+    const std::string found = "command format " + std::to_string(format);
+    return format > kFormatVersion ? newer_format(found) : Error(ErrorCode::kCorrupt, "invalid " + found);
   }
-  return decode_alternative<>(static_cast<uint8_t>(bytes[1]), bytes.substr(2));
+  Result<Command> command = decode_alternative<>(static_cast<uint8_t>(bytes[1]), bytes.substr(2));
+  const RaiseLevel* raise = command ? std::get_if<RaiseLevel>(&*command) : nullptr;
+  if (raise && raise->level > kLastStoredLevel) return newer_format("apply level " + std::to_string(raise->level));
+  return command;
 }
 
 }  // namespace cairn

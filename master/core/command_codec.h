@@ -13,7 +13,7 @@ namespace cairn {
 std::string encode_command(const Command& command);
 // Whether the encoded command has a key for capabilities. Backups leave such commands out.
 bool holds_secret(std::string_view bytes);
-// kCorrupt if the bytes are not a valid command.
+// kCorrupt if the bytes are not a valid command, kNotSupported if a newer release wrote them.
 Result<Command> decode_command(std::string_view bytes);
 
 }  // namespace cairn

@@ -60,6 +60,7 @@ std::string request_words(MasterCore& core, MethodId method, const std::string& 
     if (!unlock->since) return fmt::format("unlocked the snapshot {} of {}", unlock->name, unlock->path);
     return fmt::format("ended the locks of snapshots in {} since {}", unlock->path, utc_text(*unlock->since));
   }
+  if (as(FinalizeRequest{})) return "finalized the upgrade";
   if (as(AcceptRestoreRequest{})) return "accepted the restored metadata";
   if (as(RepairMetadataRequest{})) return "requested repairs of the metadata";
   return {};

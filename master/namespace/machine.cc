@@ -57,7 +57,8 @@ Result<std::vector<Reply>> Machine::apply(const LogEntry& entry) {
 }
 
 Result<void> Machine::Impl::load() {
-  for (keys::Kind kind : {keys::Kind::kCluster, keys::Kind::kCounters, keys::Kind::kSession, keys::Kind::kServer,
+  // The counters come first, because they reveal the state of a newer release.
+  for (keys::Kind kind : {keys::Kind::kCounters, keys::Kind::kCluster, keys::Kind::kSession, keys::Kind::kServer,
                           keys::Kind::kLocks, keys::Kind::kTree, keys::Kind::kSnapshot, keys::Kind::kAccount,
                           keys::Kind::kBlock, keys::Kind::kPlace, keys::Kind::kAmount, keys::Kind::kChangeList}) {
     Result<void> decoded;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "master/namespace/newer_format.h"
 #include "master/namespace/record_codec.h"
 
 namespace cairn {
@@ -352,7 +353,13 @@ std::string encode(const CounterRecord& r) {
   return encode_record(r, format_of(r), 96);
 }
 Result<void> decode(std::string_view bytes, CounterRecord& r) {
-  return decode_record(bytes, r, "counter record", kStoredLevelFormat);
+  // Each later format of any record will come with a higher level here, so only this record tells a newer state from
+  // a damaged one.
+  if (!bytes.empty() && static_cast<uint8_t>(bytes.front()) > kStoredLevelFormat)
+    return newer_format("counters of format " + std::to_string(static_cast<uint8_t>(bytes.front())));
+  Result<void> read = decode_record(bytes, r, "counter record", kStoredLevelFormat);
+  if (r.level > kLastStoredLevel) return newer_format("apply level " + std::to_string(r.level));
+  return read;
 }
 
 }  // namespace cairn

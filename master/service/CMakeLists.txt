@@ -12,6 +12,7 @@ cairn_library(master_service
     export_control.cc
     export_moves.cc
     export_service.cc
+    finalizer.cc
     group_service.cc
     journals.cc
     leadership.cc

@@ -30,7 +30,7 @@ Error needs_all_rights(const ClientRights::Client& client) {
 
 ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept& kept, Sessions& sessions, Trees& trees,
                                ClientRights& rights, CertificateWatch& certificates, WarningWatch& warnings,
-                               std::string program)
+                               Finalizer& finalizer, std::string program)
     : core_(core),
       chunks_(chunks),
       leases_(kept.leases),
@@ -43,6 +43,7 @@ ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept&
       rights_(rights),
       certificates_(certificates),
       warnings_(warnings),
+      finalizer_(finalizer),
       exports_(core, kept, sessions),
       server_care_(core.world().executor()),
       program_(std::move(program)) {}
@@ -174,6 +175,7 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   reply.survival = chunks_.overview().survival(request.without);
   reply.cold = chunks_.overview().cold(request.cold_label);
   reply.full_in_ms = static_cast<uint64_t>(chunks_.overview().full_in().value_or(Duration()) / 1ms);
+  reply.format = finalizer_.status();
   reply.backup_trouble = chunks_.backup_trouble();
   if (const std::optional<Duration> age = chunks_.overview().backup_age())
     reply.backup_age_ms = std::max<uint64_t>(static_cast<uint64_t>(*age / 1ms), 1);

@@ -20,6 +20,7 @@
 #include "master/leases/open_files.h"
 #include "master/service/certificate_watch.h"
 #include "master/service/export_control.h"
+#include "master/service/finalizer.h"
 #include "master/service/warning_watch.h"
 #include "master/sessions/sessions.h"
 #include "master/trees/trees.h"
@@ -29,7 +30,8 @@ namespace cairn {
 class ControlService {
  public:
   ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept& kept, Sessions& sessions, Trees& trees,
-                 ClientRights& rights, CertificateWatch& certificates, WarningWatch& warnings, std::string program);
+                 ClientRights& rights, CertificateWatch& certificates, WarningWatch& warnings, Finalizer& finalizer,
+                 std::string program);
   void add_handlers(MethodTable& methods);
   // Called when certificates have been revoked, before their sessions are ended.
   void on_revoked(std::function<void()> callback) { revoked_ = std::move(callback); }
@@ -71,6 +73,7 @@ class ControlService {
   ClientRights& rights_;
   CertificateWatch& certificates_;
   WarningWatch& warnings_;
+  Finalizer& finalizer_;
   ExportControl exports_;
   Mutex server_care_;
   PathMemory locked_paths_;  // the dashboard lists the locks every 2 s

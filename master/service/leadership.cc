@@ -7,6 +7,7 @@
 #include "master/events/events.h"
 #include "master/service/control_service.h"
 #include "master/service/export_service.h"
+#include "master/service/finalizer.h"
 #include "master/service/meta_service.h"
 #include "master/sessions/sessions.h"
 
@@ -26,7 +27,8 @@ struct Leadership::Leader {
         meta(core, kept, sessions, chunks, trees, rights, events, settings.inodes_max, settings.change_lists_bytes),
         certificates(core, sessions, *owner.server_, settings.certificate_warning),
         warnings(core, chunks.overview(), sessions, trees, settings.inodes_max),
-        control(core, chunks, kept, sessions, trees, rights, certificates, warnings, settings.program),
+        finalizer(core, chunks.overview(), events, settings.finalize_after),
+        control(core, chunks, kept, sessions, trees, rights, certificates, warnings, finalizer, settings.program),
         exports(core, settings.program),
         requests(core.world().executor()) {
     control.on_revoked(owner.on_revoked_);
@@ -34,6 +36,7 @@ struct Leadership::Leader {
     control.add_handlers(methods);
     exports.add_handlers(methods);
     events.add_handlers(methods);
+    finalizer.add_handlers(methods);
   }
 
   Sessions::Kept kept;
@@ -45,6 +48,7 @@ struct Leadership::Leader {
   MetaService meta;
   CertificateWatch certificates;
   WarningWatch warnings;
+  Finalizer finalizer;
   ControlService control;
   ExportService exports;
   MethodTable methods;
@@ -77,6 +81,7 @@ void Leadership::begin_term() {
   leader_->trees.start();
   leader_->events.start();
   leader_->warnings.start();
+  leader_->finalizer.start();
 }
 
 void Leadership::end_term() {

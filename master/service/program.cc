@@ -173,9 +173,10 @@ void warn_of_rare_heartbeats(const MasterSettings& s) {
 }
 
 // Prints the error, and returns the exit status.
+// Status 2 keeps systemd from starting the master again, which cannot help with the data of a newer release.
 int fail_start(const Error& error) {
   std::fprintf(stderr, "cairn-master: %s\n", error.message().c_str());
-  return 1;
+  return error.code == ErrorCode::kNotSupported ? 2 : 1;
 }
 
 // After a failed sync, the contents of the disk are unknown. So end immediately; the next process reads them again.

@@ -36,13 +36,15 @@ def a_full_disk_is_no_healthy_one(cluster):
 
 
 def an_unknown_version_is_not_another_version(cluster):
-    """A new leader does not know the version of a chunkserver that is down."""
+    """A new leader does not know the version of a chunkserver that is down. A new cluster has no upgrade to finalize."""
     cluster.up()
     cluster.kill("chunkserver-1")
     cluster.kill("master")
     cluster.start("master")
     wait_for("the master to list the chunkservers", lambda: "chunkserver-1" in status(cluster)[1])
     assert "several versions" not in status(cluster)[1], status(cluster)
+    assert "downgrade: not possible" in status(cluster)[1] and cluster.status()["format"]["finalized"]
+    assert "already finalized" in run([CAIRN, "cluster", "finalize", "--master", cluster.masters()]).stdout
 
 
 def a_new_leader_is_given_time_to_hear_its_chunkservers(cluster):

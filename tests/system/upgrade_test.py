@@ -1,5 +1,5 @@
 """Upgrades a cluster from an earlier release to this one, server by server, while programs use it. Masters go back
-while one of them is still old. Builds the earlier release first.
+while one of them is still old, and from 0.6.0 on until the upgrade is finalized. Builds the earlier release first.
 
     upgrade_test.py [VERSION|COMMIT...]        default: all versions below
 """
@@ -8,6 +8,7 @@ import contextlib
 import errno
 import json
 import os
+import subprocess
 import sys
 import time
 from typing import NamedTuple
@@ -312,7 +313,7 @@ def old_data_is_compressed_and_then_refused(cluster, old, old_mount):
 
 
 def old_lists_locks_and_compression_survive(cluster, old, old_mount):
-    """Each release must read what the other has stored, because both have the same formats."""
+    """Each release must read what the other has stored, because both have the same formats until the upgrade is finalized."""
     old_cairn, tree = os.path.join(old, "cairn"), f"{old_mount}/tree"
     text = b"".join(b"line %d\n" % number for number in range(1_000_000)) * 12
     write(f"{tree}/text", text)
@@ -342,6 +343,50 @@ def old_lists_locks_and_compression_survive(cluster, old, old_mount):
             assert "is locked" in run([program, "snapshot", "delete", tree, earlier], check=False).stdout
     mount.check_nothing_lost()
     assert_consistent(cluster)
+
+
+def the_way_back_ends_with_finalize(cluster, old, old_mount):
+    """The cluster works with this release, returns to the earlier one, and is then upgraded for good."""
+    def work_and_check(programs, name):
+        cluster.use(programs)
+        mount = cluster.mount(name)
+        os.mkdir(f"{mount}/{name}")
+        with Load(f"{mount}/{name}", workers=2, **HEAVY) as load:
+            load.wait_for_steps(6)
+            load.end()
+        run([f"{programs}/cairn", "sync", mount])
+        load.check_all()
+        assert_tree(f"{mount}/tree", tree)
+        cluster.umount(mount)
+        run([f"{programs}/cairn", "fsck", "--master", cluster.masters()])
+
+    tree = describe(f"{old_mount}/tree")
+    finalize = ["cluster", "finalize", "--master", cluster.masters()]
+    cluster.restart_all(NEW)
+    work_and_check(NEW, "upgraded")
+    assert cluster.told()["format"]["downgrade_to"] == "0.6.0"
+    assert "downgrade: to 0.6.0 is possible" in attempt("status", "--master", cluster.masters()).stdout
+    cluster.restart_all(old)
+    work_and_check(old, "downgraded")
+
+    cluster.use(NEW)
+    refused("older version", *finalize)
+    cluster.restart(cluster.masters_in_order(), NEW)
+    wait_for("the old chunkservers to be named", lambda: "runs an older version" in attempt(*finalize).stdout)
+    cluster.restart_all(NEW)
+    wait_for("the timer to start", lambda: cluster.told()["format"]["finalizes_in_ms"])
+    assert cairn_json(*finalize)["changed"] and cluster.told()["format"]["finalized"]
+    work_and_check(NEW, "finalized")
+
+    address = f"unix:{cluster.dir}/older.sock"
+    words = [f"{old}/cairn-master", "--join", "--set", f"master.folder={cluster.dir}/older", "--set", f"master.listen={address}"]
+    with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as older:
+        try:
+            wait_for("the older master to listen", lambda: os.path.exists(address.removeprefix("unix:")))
+            refused("cannot read this cluster's metadata", "master", "add", address, "--master", cluster.masters())
+        finally:
+            older.kill()
+    assert len(cluster.told()["masters"]) == 3
 
 
 def long_timeouts_of_names_are_honored(mount, other):
@@ -412,6 +457,9 @@ def main():
         if release.has_cold_data:
             with old_cluster(old) as (cluster, old_mount):
                 (old_lists_locks_and_compression_survive if release.has_lists else old_data_is_compressed_and_then_refused)(cluster, old, old_mount)
+        if release.has_lists:
+            with old_cluster(old) as (cluster, old_mount):
+                the_way_back_ends_with_finalize(cluster, old, old_mount)
         print(f"ok      from {name}", flush=True)
 
 

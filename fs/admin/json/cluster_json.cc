@@ -130,6 +130,15 @@ boost::json::object repair_json(const RepairStatus& repair) {
           {"balance_off", repair.balance_off}};
 }
 
+boost::json::value format_json(const std::optional<FormatStatus>& format) {
+  if (!format) return nullptr;
+  return boost::json::object{
+      {"finalized", format->finalized},
+      {"downgrade_to", format->finalized ? nullptr : boost::json::value(format->previous)},
+      {"obstacles", boost::json::array(format->obstacles.begin(), format->obstacles.end())},
+      {"finalizes_in_ms", format->finalizes_in_ms != 0 ? boost::json::value(format->finalizes_in_ms) : nullptr}};
+}
+
 boost::json::object json_with_leader(const StatusReply& status, const SeenGroup& group) {
   return {{"cluster", to_string(status.cluster)},
           {"program", status.program},
@@ -138,6 +147,7 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
           {"applied_index", status.applied_index},
           {"backup_age_ms", status.backup_age_ms != 0 ? boost::json::value(status.backup_age_ms) : nullptr},
           {"default_goal", status.default_goal.copies()},
+          {"format", format_json(status.format)},
           {"chunks", chunk_counts_json(status)},
           {"repair", repair_json(status.repair)},
           {"space", space_json(status)},

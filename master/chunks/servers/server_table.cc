@@ -68,6 +68,7 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   server.formerly = request.formerly;
   server.program = request.program;
   server.builds_parts = request.builds_parts;
+  server.level = request.level;
   server.incarnation = request.incarnation;
   server.space = share_of(request.server, request.space);
   server.freed.reported(request.space);

@@ -36,7 +36,7 @@ Reply apply_command(Transaction& tx, const MakeCluster& make) {
 }
 
 Reply apply_command(Transaction& tx, const RaiseLevel& raise) {
-  if (raise.level < kFirstStoredLevel) return ErrorCode::kInvalid;
+  if (raise.level < kFirstStoredLevel || raise.level > kLastStoredLevel) return ErrorCode::kInvalid;
   CounterRecord& counters = tx.counters();
   counters.level = std::max(counters.level, raise.level);
   counters.needs_level_11 = counters.needs_level_12 = true;

@@ -62,6 +62,13 @@ TEST(CommandCodec, CommandsOfTreesHaveTheirDocumentedBytes) {
   }
 }
 
+TEST(CommandCodec, CommandsOfANewerReleaseAreNotCalledCorrupt) {
+  for (const std::string& bytes :
+       {encode_command(RaiseLevel{kApplyLevel + 1}), std::string("\x01\xf0"), std::string("\x02\x03")})
+    EXPECT_TRUE(decode_command(bytes).failed_with(ErrorCode::kNotSupported));
+  EXPECT_TRUE(decode_command("\x01").failed_with(ErrorCode::kCorrupt));
+}
+
 TEST(CommandLimits, FileThatEveryMountHasOpenCanBeRemoved) {
   UnlinkOp unlink{kRootInode, std::string(255, 'n'), {}};
   for (uint64_t i = 1; i <= 65536; ++i)

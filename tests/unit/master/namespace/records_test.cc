@@ -125,7 +125,8 @@ void expect_damage_is_refused(const Record& record) {
   EXPECT_TRUE(decode(bytes + "x", out).failed_with(ErrorCode::kCorrupt));
   std::string other_format = bytes;
   other_format[0] = 99;
-  EXPECT_TRUE(decode(other_format, out).failed_with(ErrorCode::kCorrupt));
+  constexpr bool kRevealsNewerRelease = std::is_same_v<Record, CounterRecord>;
+  EXPECT_EQ(decode(other_format, out).code(), kRevealsNewerRelease ? ErrorCode::kNotSupported : ErrorCode::kCorrupt);
 }
 
 TEST(Records, DamageIsRefused) {

@@ -11,6 +11,7 @@
 #include "master/consensus/master_folder.h"
 #include "master/consensus/recovery.h"
 #include "master/core/machine_adapter.h"
+#include "master/namespace/keys.h"
 #include "master/namespace/trees/tree_reads.h"
 #include "master/service/export_service.h"
 #include "tests/support/check_machine.h"
@@ -112,6 +113,36 @@ TEST_F(ImportTest, AMasterRecoversWhatWasExported) {
   EXPECT_EQ((machine.session(session_)).code(), ErrorCode::kSessionEnded);
   EXPECT_FALSE(machine.restore()->finished);
   EXPECT_EQ(recovered->folder.identity().master, MasterId{9});
+}
+
+TEST_F(ImportTest, TheLevelOfTheDumpIsKept) {
+  for (const uint8_t level : {uint8_t{0}, kApplyLevel}) {
+    if (level != 0) apply(RaiseLevel{level});
+    ASSERT_TRUE(disk_.remove_tree("/restored"));
+    ASSERT_TRUE(import(dump()));
+    MachineAdapter adapter(disk_, {.open_kv = open_memory_store});
+    ASSERT_TRUE(recover_master(disk_, {.folder = "/restored", .cluster = kCluster}, "another boot", adapter));
+    EXPECT_EQ(adapter.machine().counters().level, level);
+  }
+}
+
+// Its checkpoint is readable, and so must not replace the newer state.
+TEST_F(ImportTest, AMasterLeavesTheStateOfANewerReleaseAlone) {
+  ASSERT_TRUE(import(dump()));
+  const ReplicatedLogOptions log{.folder = "/restored", .cluster = kCluster};
+  MachineAdapter adapter(disk_, {.open_kv = open_memory_store});
+  const std::string state = recover_master(disk_, log, "boot", adapter).value().folder.state_folder();
+  adapter.close();
+  for (const std::string& counters : {encode(CounterRecord{.level = kApplyLevel + 1}), std::string("\x09")}) {
+    WriteBatch newer;
+    newer.put(keys::counters(), counters);
+    newer.put(keys::cluster(), "\x7f");
+    ASSERT_TRUE(open_memory_store(disk_, state).value()->write(newer, true));
+    const Result<RecoveredMaster> refused = recover_master(disk_, log, "boot", adapter);
+    ASSERT_TRUE(refused.failed_with(ErrorCode::kNotSupported));
+    EXPECT_TRUE(refused.error().context.contains("install the newer release"));
+    EXPECT_FALSE(refused.error().context.contains("restore"));
+  }
 }
 
 TEST_F(ImportTest, EventsOfTheDumpAreDropped) {

@@ -9,6 +9,7 @@
 #include "master/core/command_codec.h"
 #include "master/core/dump_maker.h"
 #include "master/core/log_backup.h"
+#include "master/namespace/keys.h"
 #include "master/proto/log_entry.h"
 #include "tests/unit/master/service/sim_master.h"
 
@@ -19,7 +20,7 @@ namespace {
 class ReplayTest : public ::testing::Test {
  protected:
   ReplayTest() {
-    testing::SimMaster master(1, {});
+    testing::SimMaster master(1, {.begin_finalized = false});
     const Machine& machine = master.server()->machine();
     dumped_ = machine.applied_index();
     term_ = machine.applied_term();
@@ -86,6 +87,16 @@ TEST_F(ReplayTest, TheEntriesBeforeAnUnknownCommandAreKept) {
   add_log(0, 3, term_, "\x01\xff");
   add_log(3, 5, term_);
   expect_replayed(1, 2, 5);
+}
+
+TEST_F(ReplayTest, ALevelThatWasRaisedAfterTheDumpIsKept) {
+  add_log(0, 2, term_, encode_command(RaiseLevel{kApplyLevel}));
+  expect_replayed(1, 2, 0);
+  CounterRecord counters;
+  ASSERT_TRUE(read_dump(disk_, replay_.dump, [&counters](std::string_view key, std::string_view value) {
+    return key == keys::counters() ? decode(value, counters) : Result<void>();
+  }));
+  EXPECT_EQ(counters.level, kApplyLevel);
 }
 
 TEST_F(ReplayTest, ALogHasNoKeys) {

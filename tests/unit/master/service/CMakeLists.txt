@@ -4,6 +4,7 @@ cairn_test(master_service_test
     add_master_test.cc
     disk_warnings_test.cc
     expired_mounts_test.cc
+    finalizer_test.cc
     freeze_test.cc
     journals_random_test.cc
     journals_test.cc
