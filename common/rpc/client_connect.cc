@@ -44,11 +44,13 @@ void ClientCore::dial() {
   tasks_->spawn(run_connection());
 }
 
-void ClientCore::dial_failed(Error error) {
+void ClientCore::dial_failed(Error error, bool overloaded) {
   dialing_ = false;
   connection_.reset();
   metrics_.failed_connects.add();
-  pause_ = std::clamp(2 * pause_, options_.reconnect_pause_min, options_.reconnect_pause_max);
+  // A server that is down loses nothing by frequent attempts, but an overloaded one does.
+  const Duration pause_max = std::max(options_.reconnect_pause_max, overloaded ? options_.connect_timeout : Duration());
+  pause_ = std::clamp(2 * pause_, options_.reconnect_pause_min, pause_max);
   if (options_.hello.bulk && error.code == ErrorCode::kOverload) pause_ = kRefusedLanePause;
   // Up to a quarter more at random, so that clients that lost their server together do not return together.
   uint64_t jitter = static_cast<uint64_t>(pause_.count()) / 4;
@@ -83,9 +85,10 @@ Task<void> ClientCore::run_connection() {
   if (!stream || stopping_) {
     Error error = stream ? Error(ErrorCode::kCancelled) : stream.error();
     // Callers need not distinguish between no answer and a refused connection.
-    if (error.code == ErrorCode::kTimeout) error.code = ErrorCode::kUnavailable;
+    const bool overloaded = error.code == ErrorCode::kOverload;
+    if (error.code == ErrorCode::kTimeout || overloaded) error.code = ErrorCode::kUnavailable;
     std::string doing = "connecting to " + to_string(address_);
-    dial_failed(error.context.starts_with(doing) ? error : error.in(doing));
+    dial_failed(error.context.starts_with(doing) ? error : error.in(doing), overloaded);
     co_return;
   }
   auto connection = std::make_shared<Connection>(world_, std::move(*stream));

@@ -135,7 +135,8 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   Task<Result<Hello>> receive_hello(ConnectionPtr connection);
   // Sends a ping that fills whole packets, and waits for its answer.
   Task<Result<void>> pass_full_packets(ConnectionPtr connection);
-  void dial_failed(Error error);
+  // `overloaded`: the server runs, but has had no time for the handshake.
+  void dial_failed(Error error, bool overloaded = false);
   Task<void> write(ConnectionPtr connection);
   // Pings the server, to detect that it has stopped or is cut off long before slow calls reach their deadlines. Some
   // pings fill whole packets: if the MTU is wrong on the path, only small packets arrive.

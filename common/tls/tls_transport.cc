@@ -1,11 +1,13 @@
 #include "common/tls/tls_transport.h"
 
+#include <algorithm>
 #include <arpa/inet.h>
 #include <deque>
 #include <map>
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/runtime/listener_metrics.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 #include "common/tls/certificate.h"
@@ -16,28 +18,53 @@ namespace cairn {
 
 namespace {
 
-// Connections that are waiting for accept(). Further ones wait in the kernel.
+// Secured connections that are waiting for accept(). No handshake begins beyond that.
 constexpr size_t kReadyMax = 64;
+// The work of a listener in one turn of the loop, so that timers and other connections are served during a burst. A
+// handshake takes about 1.5 ms of processor time.
+constexpr size_t kHandshakesPerTurn = 8;
+constexpr size_t kAcceptsPerTurn = 64;
+// The queue for handshakes, as a multiple of TlsOptions::handshakes_max. By default, about a second of work.
+constexpr size_t kQueuedPerHandshake = 4;
+// Clients give up after 2 s, so a handshake that begins or continues later than this would probably be wasted.
+constexpr Duration kStaleHandshake = std::chrono::seconds(1);
 
 struct Shared {
   Executor& executor;
   Clock& clock;
   std::shared_ptr<Credentials> credentials;
   TlsOptions options;
+  Metrics& metrics;
   std::shared_ptr<OpenPeers> peers = std::make_shared<OpenPeers>();
 };
 
 // ---- Listener
 
-// Handshakes run concurrently with accept(), so that one that hangs does not delay the others. Shared with the
-// coroutines of accept(), which may outlive the listener.
+// A connection first waits in `queued`, which costs no cryptography. Handshakes run concurrently, so that one that
+// hangs does not delay the others. Shared with the coroutines of accept(), which may outlive the listener.
 struct Accepting {
   Accepting(const Shared& shared_in, std::unique_ptr<Listener> plain_in)
-      : shared(shared_in), plain(std::move(plain_in)), changed(shared.executor) {}
+      : shared(shared_in),
+        plain(std::move(plain_in)),
+        handshakes(shared.metrics.counter("cairn_tls_handshakes_total", "Handshakes that this server has begun.")),
+        dropped(dropped_connections(shared.metrics)),
+        changed(shared.executor) {}
+  struct Arrival {
+    std::shared_ptr<Stream> stream;
+    TimePoint stale_at;
+  };
+  void drop_oldest_queued() {
+    queued.pop_front();
+    dropped.add();
+  }
+
   Shared shared;
   std::unique_ptr<Listener> plain;
+  Counter& handshakes;
+  Counter& dropped;
+  std::deque<Arrival> queued;             // the oldest first
+  std::map<uint64_t, Arrival> under_way;  // by number, so the oldest first
   std::deque<Result<std::unique_ptr<Stream>>> ready;
-  std::map<uint64_t, std::shared_ptr<Stream>> under_way;  // by number, so in the order of arrival
   uint64_t next_number = 1;
   Condition changed;
   bool closed = false;
@@ -50,8 +77,9 @@ Task<void> greet(AcceptingPtr accepting, std::shared_ptr<Stream> plain, uint64_t
   std::shared_ptr<const TlsContext> context = shared.credentials->current();
   Result<SecuredStream> secured =
       co_await secure(&accepting->shared.clock, plain, context, TlsSession::Side::kAccept, deadline);
-  accepting->under_way.erase(number);
-  if (accepting->closed) co_return;
+  const bool aborted = accepting->under_way.erase(number) == 0;
+  if (accepting->closed || aborted) co_return;
+  accepting->changed.notify_all();
   if (!secured) {
     if (!secured.failed_with(ErrorCode::kUnavailable)) {  // otherwise the peer has only closed the connection
       log_warning("tls.refused", "peer={} listening={} reason={}", plain->peer(),
@@ -65,12 +93,48 @@ Task<void> greet(AcceptingPtr accepting, std::shared_ptr<Stream> plain, uint64_t
   accepting->changed.notify_all();
 }
 
-Task<void> take_connections(AcceptingPtr accepting, TaskGroup* tasks) {
+// Whether another handshake may begin. Aborts the oldest one if that is necessary, and it is stale.
+bool make_room_for_handshake(Accepting& accepting, TimePoint now) {
+  if (accepting.ready.size() >= kReadyMax) return false;
+  if (accepting.under_way.size() < accepting.shared.options.handshakes_max) return true;
+  if (now < accepting.under_way.begin()->second.stale_at) return false;
+  accepting.under_way.extract(accepting.under_way.begin()).mapped().stream->close();
+  accepting.dropped.add();
+  return true;
+}
+
+// Begins with the newest connections, whose clients will wait the longest. In the order of arrival, an overloaded
+// server would serve only clients that are about to give up.
+Task<void> begin_handshakes(AcceptingPtr accepting, TaskGroup* tasks) {
+  std::deque<Accepting::Arrival>& queued = accepting->queued;
   while (!accepting->closed) {
-    if (accepting->ready.size() >= kReadyMax) {
-      co_await accepting->changed.wait();
-      continue;
+    const TimePoint now = tasks->clock().now();
+    size_t begun = 0;
+    for (; begun < kHandshakesPerTurn && !queued.empty() && make_room_for_handshake(*accepting, now); ++begun) {
+      const uint64_t number = accepting->next_number++;
+      std::shared_ptr<Stream> stream = std::move(queued.back().stream);
+      queued.pop_back();
+      accepting->under_way[number] = {.stream = stream, .stale_at = now + kStaleHandshake};
+      accepting->handshakes.add();
+      tasks->spawn(greet(accepting, std::move(stream), number));
     }
+    while (!queued.empty() && queued.front().stale_at <= now)
+      accepting->drop_oldest_queued();
+    if (begun > 0) {
+      (void)co_await tasks->sleep_for(Duration::zero());
+    } else if (queued.empty()) {
+      co_await accepting->changed.wait();
+    } else {
+      TimePoint next = queued.front().stale_at;
+      if (accepting->ready.size() < kReadyMax) next = std::min(next, accepting->under_way.begin()->second.stale_at);
+      (void)co_await accepting->changed.wait_until(tasks->clock(), next);
+    }
+  }
+}
+
+// Empties the kernel's queue, where the age of a connection is unknown.
+Task<void> take_connections(AcceptingPtr accepting, TaskGroup* tasks) {
+  for (size_t taken = 1; !accepting->closed; ++taken) {
     Result<std::unique_ptr<Stream>> plain = co_await accepting->plain->accept();
     if (accepting->closed) co_return;
     if (!plain) {
@@ -81,12 +145,11 @@ Task<void> take_connections(AcceptingPtr accepting, TaskGroup* tasks) {
         co_await accepting->changed.wait();
       continue;
     }
-    if (accepting->under_way.size() >= accepting->shared.options.handshakes_max)
-      accepting->under_way.begin()->second->close();
-    uint64_t number = accepting->next_number++;
-    std::shared_ptr<Stream> stream = std::move(*plain);
-    accepting->under_way.emplace(number, stream);
-    tasks->spawn(greet(accepting, std::move(stream), number));
+    if (accepting->queued.size() >= kQueuedPerHandshake * accepting->shared.options.handshakes_max)
+      accepting->drop_oldest_queued();
+    accepting->queued.push_back({.stream = std::move(*plain), .stale_at = tasks->clock().now() + kStaleHandshake});
+    accepting->changed.notify_all();
+    if (taken % kAcceptsPerTurn == 0) (void)co_await tasks->sleep_for(Duration::zero());
   }
 }
 
@@ -106,6 +169,7 @@ class TlsListener final : public Listener {
   TlsListener(const Shared& shared, std::unique_ptr<Listener> plain)
       : accepting_(std::make_shared<Accepting>(shared, std::move(plain))), tasks_(shared.executor, shared.clock) {
     tasks_.spawn(take_connections(accepting_, &tasks_));
+    tasks_.spawn(begin_handshakes(accepting_, &tasks_));
   }
   ~TlsListener() override { close(); }
 
@@ -114,8 +178,9 @@ class TlsListener final : public Listener {
     if (accepting_->closed) return;
     accepting_->closed = true;
     accepting_->plain->close();
-    for (auto& [number, stream] : accepting_->under_way)
-      stream->close();
+    for (auto& [number, handshake] : accepting_->under_way)
+      handshake.stream->close();
+    accepting_->queued.clear();
     accepting_->ready.clear();
     accepting_->changed.notify_all();
   }
@@ -136,6 +201,8 @@ Task<Result<std::unique_ptr<Stream>>> dial(const Shared* shared, Transport* plai
   std::shared_ptr<const TlsContext> context = shared->credentials->current();
   Result<SecuredStream> secured =
       co_await secure(&shared->clock, std::move(*connected), context, TlsSession::Side::kDial, deadline);
+  if (secured.failed_with(ErrorCode::kTimeout) || secured.failed_with(ErrorCode::kUnavailable))
+    co_return Error(ErrorCode::kOverload, secured.error().context);
   if (!secured) co_return secured.error();
   co_return shared->peers->add(std::move(*secured), TlsSession::Side::kDial, std::move(context));
 }
@@ -214,8 +281,11 @@ class TlsTransport final : public Transport {
 
 std::unique_ptr<Transport> make_tls_transport(World& world, Transport& plain, std::shared_ptr<Credentials> credentials,
                                               TlsOptions options) {
-  Shared shared{
-      .executor = world.executor(), .clock = world.clock(), .credentials = std::move(credentials), .options = options};
+  Shared shared{.executor = world.executor(),
+                .clock = world.clock(),
+                .credentials = std::move(credentials),
+                .options = options,
+                .metrics = world.metrics()};
   return std::make_unique<TlsTransport>(world, plain, std::move(shared));
 }
 

@@ -6,6 +6,9 @@
 // The transport also reloads the credentials when their files change, and ends connections whose authorization has
 // ended.
 //
+// A listener paces its handshakes, and drops connections that it cannot serve in time. So connect() returns kOverload
+// if the other side has accepted the connection, but closes it or lets the deadline pass during the handshake.
+//
 // Loop thread only. The world and the plain transport must outlive it and all its streams and listeners.
 #pragma once
 
@@ -21,7 +24,7 @@ struct TlsOptions {
   bool clear_anywhere = false;
   // Time limit for the handshake of an accepted connection.
   Duration handshake_time = std::chrono::seconds(5);
-  // Maximum number of concurrent handshakes per listener. Beyond it, the oldest one is aborted.
+  // Maximum number of concurrent handshakes per listener. Beyond it, one that has taken a second is aborted.
   size_t handshakes_max = 256;
 };
 

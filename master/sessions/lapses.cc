@@ -195,6 +195,8 @@ Result<void> Lapses::need_for_snapshot(SessionId holder, Urgency urgency) {
 
 Task<void> Lapses::end_when_due(SessionId holder, std::string reason) {
   if (returned_at_ > now() - session_time()) (void)co_await tasks_.sleep_until(returned_at_ + session_time());
+  while (is_silent(holder) && now() < recalls_.no_fence_before())  // its mount may be waiting for a handshake
+    (void)co_await tasks_.sleep_until(recalls_.no_fence_before());
   if (is_silent(holder)) co_await end(holder, std::move(reason));
   if (State* state = find(holder)) state->needed = false;
 }

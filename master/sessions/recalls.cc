@@ -456,7 +456,7 @@ TimePoint Recalls::look_after(TimePoint now) {
   TimePoint next = now + kLookPeriod;
   for (SessionId session : unanswered_) {
     std::shared_ptr<Told> told = told_of(session);
-    TimePoint due = told->asked.begin()->second + session_time();
+    TimePoint due = std::max(told->asked.begin()->second + session_time(), no_fence_before_);
     if (due > now) {
       next = std::min(next, due);
     } else if (!told->fencing) {

@@ -127,6 +127,9 @@ class Recalls {
   // The session's unanswered recalls get their full time again, because they wait for its data. Has no effect if the
   // oldest one has been extended for 10 minutes.
   void allow_more_time(SessionId session);
+  // Until then, no session ends for its unanswered recalls. They give it no further time to trust its leases.
+  void fence_none_before(TimePoint when) { no_fence_before_ = when; }
+  TimePoint no_fence_before() const { return no_fence_before_; }
   // Returns the time for which the session may trust its leases from now on, in milliseconds, and remembers it.
   uint32_t grant_time(SessionId session);
   // `by_itself`: the client closed the session, and trusts no lease any more. Otherwise the leases end when the
@@ -192,6 +195,7 @@ class Recalls {
   std::set<SessionId> unanswered_;                             // sessions with unanswered recalls
   std::map<SessionId, Lingering> lingering_;                   // ended sessions that may still trust their leases
   std::map<ChangeId, std::unique_ptr<Condition>> changes_;     // that wait for answers
+  TimePoint no_fence_before_{};
   Condition ended_;
   Condition lowered_;
   std::map<RecallKind, Counter*> recalls_;

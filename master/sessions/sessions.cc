@@ -8,6 +8,7 @@
 #include "common/base/log.h"
 #include "master/core/command_limits.h"
 #include "master/namespace/trees/claims.h"
+#include "master/sessions/overflow_excuse.h"
 #include "master/sessions/silent_holdings.h"
 
 namespace cairn {
@@ -95,6 +96,7 @@ Task<void> Sessions::watch_drains() {
 
 Task<void> Sessions::run() {
   TimePoint excused_until{};
+  OverflowExcuse overflow(core_.world().metrics());
   std::optional<ErrorCode> failed;  // why the last tick failed; logged once
   for (;;) {
     bool busy = core_.machine().work_pending();
@@ -109,7 +111,9 @@ Task<void> Sessions::run() {
       excused_until = now + std::chrono::milliseconds(core_.machine().cluster().session_ms);
       if (stalled_) stalled_();
     }
-    if (now < excused_until) continue;
+    const TimePoint crowded_until = overflow.look(now, core_.machine().cluster().session_ms * 1ms);
+    kept_.recalls.fence_none_before(crowded_until);
+    if (now < std::max(excused_until, crowded_until)) continue;
     kept_.lapses.look();
     if (!core_.machine().wants_ticks() && !core_.machine().work_pending()) continue;
     Result<TickReply> ticked = co_await core_.propose_for<TickReply>(Tick{kept_.lapses.grace_ms()}, true);

@@ -1,6 +1,7 @@
 #include "fs/client/master/leader_finder.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "common/base/log.h"
 
@@ -12,6 +13,9 @@ constexpr Duration kStatusDeadline = std::chrono::milliseconds(500);
 constexpr Duration kProbePeriodMax = std::chrono::seconds(30);
 constexpr Duration kLongSeek = std::chrono::seconds(3);  // an election takes about a second
 constexpr Duration kAfterLookup = std::chrono::seconds(2);  // to connect and to find the leader
+// Clients connect to a restarted follower at a random moment within this time. Otherwise all their handshakes would
+// come together, just when that master is needed for an election.
+constexpr Duration kReconnectWithin = std::chrono::minutes(1);
 
 // The error's text without the address, which errors of connections repeat.
 std::string reason_of(const Error& error, const std::string& address) {
@@ -285,12 +289,25 @@ void LeaderFinder::doubt() {
 Task<void> LeaderFinder::watch() {
   Result<void> slept = co_await tasks_.sleep_for(kHeadStart);
   doubt();
+  TimePoint reconnect_at = kNever;
+  const auto lacks_connection = [this](const std::unique_ptr<Master>& master) {
+    return master.get() != leader_ && !master->client.connected() && !master->asking &&
+           std::ranges::find(members_, master->client.address()) != members_.end();
+  };
   while (slept) {
     slept = co_await tasks_.sleep_for(kCheckPeriod);
     if (!slept) co_return;
     if (!leader_) continue;
     TimePoint now = world_.clock().now();
     if (!waiting_.empty() && now - waiting_.front() > kLeaderDoubt) doubt();
+    if (now >= reconnect_at) {
+      reconnect_at = kNever;
+      for (size_t i = 0; i < masters_.size(); ++i) {
+        if (lacks_connection(masters_[i])) tasks_.spawn(ask_status(*masters_[i]));
+      }
+    } else if (reconnect_at == kNever && std::ranges::any_of(masters_, lacks_connection)) {
+      reconnect_at = now + Duration(world_.random().below(static_cast<uint64_t>(kReconnectWithin.count())));
+    }
     if (now < next_probe_) continue;
     next_probe_ = now + probe_pause_;
     tasks_.spawn(ask_status(*leader_));

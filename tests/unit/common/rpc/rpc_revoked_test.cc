@@ -99,6 +99,32 @@ class RpcRevoked : public testing::Test {
   TaskGroup tasks{node.executor(), node.clock()};
 };
 
+Task<void> drop_all(Listener* listener) {
+  for (;;) {
+    Result<std::unique_ptr<Stream>> dropped = co_await listener->accept();
+    if (!dropped) co_return;
+  }
+}
+
+TEST_F(RpcRevoked, ClientPausesLongerIfTheServerDropsItsHandshakes) {
+  auto listener = node.transport().listen(*parse_address("127.0.0.1:0"));
+  ASSERT_TRUE(listener);
+  tasks.spawn(drop_all(listener->get()));
+  client_world.emplace(node, certificates.credentials(PeerRole::kClient, "c"));
+  client.emplace(*client_world, (*listener)->address(), RpcClientOptions{});
+  const auto attempts_in = [this](Duration time) {
+    const Counter& failed = node.metrics().counter("cairn_rpc_client_failed_connects_total", "");
+    const double before = failed.value();
+    for (const TimePoint end = node.clock().now() + time; node.clock().now() < end; simulator.run_for(50ms))
+      EXPECT_EQ(call_once().code, ErrorCode::kUnavailable);
+    return failed.value() - before;
+  };
+  EXPECT_GE(attempts_in(5s), 5);
+  EXPECT_LE(attempts_in(20s), 11);
+  (*listener)->close();
+  EXPECT_GE(attempts_in(20s), 25) << "a server that is down is called often, to notice its return";
+}
+
 TEST_F(RpcRevoked, WhoeverLosesTheirAuthorityIsShutOut) {
   TestCertificates clients(wall());
   clients.put("ca.crt", clients.authority().certificate + certificates.authority().certificate);

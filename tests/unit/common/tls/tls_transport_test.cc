@@ -7,6 +7,8 @@
 #include <gtest/gtest.h>
 #include <optional>
 
+#include "common/runtime/listener_metrics.h"
+#include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 #include "common/sim/sim_world.h"
 #include "tests/support/random_text.h"
@@ -310,7 +312,7 @@ TEST_F(TlsTransportTest, GarbageIsRefusedAndHoldsUpNobody) {
   EXPECT_TRUE(simulator.run_until([&] { return accepted && accepted->has_value(); }, 1s));
 }
 
-TEST_F(TlsTransportTest, HandshakeThatHangsEndsAndHoldsUpNobody) {
+TEST_F(TlsTransportTest, HandshakeThatHangsEndsAndHoldsUpOthersForASecond) {
   auto server =
       transport(certificates.credentials(PeerRole::kMaster, "m"), {.handshake_time = 3s, .handshakes_max = 4});
   auto client = transport(certificates.credentials(PeerRole::kClient, "c"));
@@ -329,6 +331,7 @@ TEST_F(TlsTransportTest, HandshakeThatHangsEndsAndHoldsUpNobody) {
   };
   for (int i = 0; i < 6; ++i)
     node.spawn(silent(&node, (*listener)->address(), &ended));
+  simulator.run_for(50ms);
   TimePoint begin = node.clock().now();
   auto dial = [](Transport* transport, Address address, TimePoint until) -> Task<void> {
     Result<StreamPtr> stream = co_await transport->connect(address, until);
@@ -349,11 +352,91 @@ TEST_F(TlsTransportTest, DialledServerThatHangsTimesOut) {
   node.spawn(accept_into(listener->get(), &accepted));
   auto dial = [](Transport* transport, Address address, TimePoint until) -> Task<void> {
     Result<StreamPtr> stream = co_await transport->connect(address, until);
-    EXPECT_TRUE(stream.failed_with(ErrorCode::kTimeout));
+    EXPECT_TRUE(stream.failed_with(ErrorCode::kOverload));
   };
   TimePoint begin = node.clock().now();
   run(dial(client.get(), (*listener)->address(), begin + 2s));
   EXPECT_LE(node.clock().now() - begin, 3s);
+}
+
+// ---- bursts
+
+// A network whose listener has `size` connections at once, as the kernel's has after a burst. They stay silent.
+class Burst final : public Transport {
+ public:
+  Burst(Executor& executor, size_t size) : size_(size), never_(executor) {}
+  Task<Result<StreamPtr>> connect(Address, TimePoint) override { co_return ErrorCode::kUnavailable; }
+  Result<std::unique_ptr<Listener>> listen(const Address&) override { return std::make_unique<Queue>(*this); }
+
+  size_t accepted = 0;
+  std::vector<size_t> begun;  // the numbers of the connections whose handshakes have begun
+  size_t closed = 0;
+
+ private:
+  struct Silent final : Stream {
+    explicit Silent(Burst& burst_in) : burst(burst_in), number(burst.accepted++) {}
+    ~Silent() override { close(); }
+    Task<Result<size_t>> read_some(std::span<std::byte>) override {
+      burst.begun.push_back(number);
+      co_await burst.never_.wait();
+      co_return ErrorCode::kCancelled;
+    }
+    Task<Result<void>> write(std::span<const std::span<const std::byte>>) override { co_return Result<void>(); }
+    void close() override { burst.closed += !std::exchange(is_closed, true); }
+    std::string peer() const override { return "mount"; }
+    Burst& burst;
+    const size_t number;
+    bool is_closed = false;
+  };
+  struct Queue final : Listener {
+    explicit Queue(Burst& burst_in) : burst(burst_in) {}
+    Task<Result<StreamPtr>> accept() override {
+      if (burst.accepted == burst.size_) co_await burst.never_.wait();
+      co_return std::make_unique<Silent>(burst);
+    }
+    void close() override {}
+    Address address() const override { return {}; }
+    Burst& burst;
+  };
+
+  const size_t size_;
+  Condition never_;
+};
+
+// Stands for a master's heartbeats. Notes the most work that is done between two of its turns.
+Task<void> watch_turns(const Burst* burst, TaskGroup* tasks, size_t* most_accepted, size_t* most_begun) {
+  size_t accepted = 0, begun = 0;
+  for (int turn = 0; turn < 500; ++turn) {
+    *most_accepted = std::max(*most_accepted, burst->accepted - std::exchange(accepted, burst->accepted));
+    *most_begun = std::max(*most_begun, burst->begun.size() - std::exchange(begun, burst->begun.size()));
+    (void)co_await tasks->sleep_for(0s);
+  }
+}
+
+TEST_F(TlsTransportTest, BurstOfConnectionsLeavesTheLoopToOthers) {
+  Burst burst(node.executor(), 3000);
+  auto server = make_tls_transport(node, burst, certificates.credentials(PeerRole::kMaster, "m"), {});
+  auto listener = server->listen(*parse_address("127.0.0.1:0"));
+  size_t most_accepted = 0, most_begun = 0;
+  TaskGroup heartbeats(node.executor(), node.clock());
+  heartbeats.spawn(watch_turns(&burst, &heartbeats, &most_accepted, &most_begun));
+  simulator.run_for(900ms);
+  EXPECT_EQ(burst.accepted, 3000u);
+  EXPECT_LE(most_accepted, 128u);
+  EXPECT_LE(most_begun, 16u);
+  EXPECT_EQ(burst.begun.size(), 256u) << "no handshake is aborted within a second";
+  EXPECT_EQ(burst.closed, 3000u - 256 - 1024) << "the queue is bounded";
+  EXPECT_EQ(dropped_connections(node.metrics()).value(), static_cast<double>(burst.closed));
+}
+
+TEST_F(TlsTransportTest, NewestConnectionsComeFirstAndStaleOnesCostNoHandshake) {
+  Burst burst(node.executor(), 8);
+  auto server =
+      make_tls_transport(node, burst, certificates.credentials(PeerRole::kMaster, "m"), {.handshakes_max = 2});
+  auto listener = server->listen(*parse_address("127.0.0.1:0"));
+  simulator.run_for(1100ms);
+  EXPECT_THAT(burst.begun, testing::ElementsAre(7, 6, 5, 4));
+  EXPECT_EQ(burst.closed, 6u) << "two stale handshakes, and four stale connections";
 }
 
 // ---- altered data

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "common/runtime/listener_metrics.h"
 #include "tests/unit/master/service/sim_master.h"
 
 namespace cairn {
@@ -87,6 +88,24 @@ class LapsesTest : public ::testing::Test {
 };
 
 // ---------------------------------------------------------------- what a silent mount keeps
+
+TEST_F(LapsesTest, NoNeedEndsASessionWhileConnectionsAreDropped) {
+  lock(anna_);
+  fall_silent();
+  const auto overflow_for = [this](int seconds) {
+    for (; seconds > 0; --seconds) {
+      dropped_connections(master_.node().metrics()).add();
+      pass(1s);
+    }
+  };
+  overflow_for(2);
+  const auto locked = bert_.begin_mutation(SetLockOp{.inode = file_, .lock = kLock});
+  overflow_for(10);
+  EXPECT_TRUE(lives(anna_));
+  pass(kSessionTime + 2s);
+  EXPECT_FALSE(lives(anna_));
+  EXPECT_TRUE(succeeds_soon(locked));
+}
 
 TEST_F(LapsesTest, ASilentMountKeepsItsLockAndItsExclusiveLease) {
   lock(anna_);

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <gtest/gtest.h>
 
+#include "common/runtime/listener_metrics.h"
+
 namespace cairn {
 namespace {
 
@@ -119,6 +121,40 @@ TEST_F(RecallsTest, AskingAgainDoesNotGiveTheSilentMoreTime) {
   ASSERT_TRUE(**made);
   EXPECT_GE(now() - asked, seconds(3));
   EXPECT_LE(now() - asked, seconds(5));
+}
+
+// Anna waits for a handshake: she neither renews her session nor answers.
+class OverflowTest : public RecallsTest {
+ protected:
+  void overflow_for(Duration time) {
+    for (const TimePoint end = now() + time; now() < end;) {
+      dropped_connections(master_.node().metrics()).add();
+      ASSERT_TRUE(bert_.ask(RenewSessionRequest{.known_term = bert_.term()}));
+      master_.simulator().run_for(milliseconds(500));
+    }
+  }
+};
+
+TEST_F(OverflowTest, NobodysSilenceCountsWhileConnectionsAreDropped) {
+  anna_.hold_root();
+  auto made = bert_.begin_mutation(create("x"));
+  overflow_for(seconds(20));
+  master_.simulator().run_for(seconds(1));
+  EXPECT_FALSE(made->has_value());
+  ASSERT_TRUE(anna_.ask(RenewSessionRequest{.known_term = anna_.term()}));
+  anna_.answer(anna_.recalls().at(0).sequence);
+  ASSERT_TRUE(master_.done(made, seconds(1)));
+  EXPECT_TRUE(**made);
+}
+
+TEST_F(OverflowTest, AFloodKeepsADeadMountForOnlyAMinute) {
+  anna_.hold_root();
+  auto made = bert_.begin(MutateRequest{.op = create("x")}, seconds(100));
+  overflow_for(seconds(58));
+  EXPECT_FALSE(made->has_value());
+  overflow_for(seconds(6));
+  ASSERT_TRUE(made->has_value());
+  EXPECT_TRUE(**made);
 }
 
 TEST_F(RecallsTest, WhileTheMasterIsStoppedNobodysSilenceCounts) {

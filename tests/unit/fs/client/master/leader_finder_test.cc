@@ -338,6 +338,20 @@ TEST_F(LeaderFinderTest, AChunkserverIsNotTakenForAMaster) {
   stranger.crash(Crash::kProcess);
 }
 
+TEST_F(LeaderFinderTest, ConnectsToARestartedFollowerOnceWithinAMinute) {
+  elect("m0", 3);
+  for (const char* name : {"m0", "m1", "m2"})
+    script("m0").members.push_back({.master = MasterId(1), .address = to_string(address(name))});
+  begin({"m0", "m1", "m2"});
+  sim_.run_for(5s);
+  const size_t before = script("m1").status_asked;
+  node("m1").crash(Crash::kProcess);
+  start("m1");
+  EXPECT_TRUE(sim_.run_until([&] { return script("m1").status_asked > before; }, 61s));
+  sim_.run_for(180s);
+  EXPECT_EQ(script("m1").status_asked, before + 1);
+}
+
 TEST_F(LeaderFinderTest, AnIdleClientAsksLessOftenIfTheLeaderSaysSo) {
   elect("m0", 7);
   script("m0").probe_ms = 5000;
