@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measure three masters with TLS and thousands of played mounts. Prints a line of JSON for each step.
 
-  many_mounts.py [--idle 10000] [--failover 1000] [--programs DIR]
+  many_mounts.py [--idle 10000] [--failover 1000] [--rounds 5] [--pause 12] [--programs DIR]
 
 The mounts that write are real ones. Needs root, /dev/fuse and a build with -DCAIRN_BENCHMARKS=ON.
 """
@@ -10,17 +10,19 @@ import argparse
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import statistics
 import subprocess
 import threading
 import time
+import urllib.request
 from pathlib import Path
 from typing import Any, Iterator
 
 from many_files import ROOT, say
-from processes import cpu_seconds, memory_mb, next_line, running
+from processes import cpu_seconds, free_port, memory_mb, next_line, running, wait_for
 
 MOUNTS_PER_PROCESS = 5000
 
@@ -31,6 +33,7 @@ class Cluster:
         self.load = arguments.build / "bench/scale_load"
         self.top = arguments.dir
         self.mounts: list[Path] = []
+        self.http_ports: dict[str, int] = {}
 
     def run(self, *words: object, check: bool = True) -> str:
         environment = {**os.environ, "CAIRN_TLS_DIR": str(self.top / "local/tls")}
@@ -47,10 +50,44 @@ class Cluster:
     def addresses(self) -> str:
         return ",".join(master["address"] for master in self.masters())
 
+    def ask(self, *words: object) -> Any:
+        """Repeats the command until a master leads, because a busy one may answer too late."""
+        answers = []
+
+        def has_leader() -> bool:
+            answers.append(json.loads(self.run(*words, "--json", "--master", self.addresses(), check=False) or "{}"))
+            return "error" not in answers[-1] and any(master["leading"] for master in answers[-1].get("masters", []))
+
+        wait_for("a leader", has_leader, seconds=120)
+        return answers[-1]
+
+    def leading(self) -> Any:
+        return next(master for master in self.ask("master", "status")["masters"] if master["leading"])
+
     def leader(self) -> int:
-        status = json.loads(self.run("status", "--json", "--master", self.addresses(), check=False))
-        address = next(master["address"] for master in status["masters"] if master["leading"])
+        address = self.leading()["address"]
         return int(next(master["pid"] for master in self.masters() if master["address"] == address))
+
+    def sessions(self) -> set[int]:
+        return {session["session"] for session in self.ask("status")["sessions"] if session["mountpoint"]}
+
+    def lapses(self) -> int:
+        return sum(path.read_text(errors="replace").count(" master.session_lapsed ") for path in self.top.glob("local/log/master*.log"))
+
+    def open_metrics(self) -> None:
+        self.local("down")
+        for master in self.masters():
+            port = self.http_ports[master["name"]] = free_port()
+            config = self.top / f"local/config/{master['name']}.toml"
+            config.write_text(config.read_text().replace("[master]\n", f'[master]\nhttp = "127.0.0.1:{port}"\n'))
+        self.local("up")
+
+    def handshakes(self, master: Any) -> int:
+        """Since the start of its process. 0 for programs up to 0.6.0, which do not count them."""
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://127.0.0.1:{self.http_ports[master['name']]}/metrics", timeout=60) as page:
+            found = re.search(r"^cairn_tls_handshakes_total (\S+)$", page.read().decode(), re.MULTILINE)
+        return int(float(found[1])) if found else 0
 
     def mount(self) -> Path:
         path = self.top / f"mount-{len(self.mounts)}"
@@ -142,26 +179,41 @@ def idle_and_snapshots(cluster: Cluster, count: int) -> None:
                 writer.join()
 
 
-def failover(cluster: Cluster, count: int) -> None:
+def one_failover(cluster: Cluster, directory: Path, pause_s: float) -> dict[str, Any]:
+    """Kills the leader, creates the directory, and starts the master again. The counts include the pause after that."""
+    sessions, lapses, term = cluster.sessions(), cluster.lapses(), cluster.leading()["term"]
+    handshakes = {master["pid"]: cluster.handshakes(master) for master in cluster.masters()}
+    killed = cluster.leader()
+    cpu = {pid: cpu_seconds(pid) for pid in handshakes if pid != killed}
+    os.kill(killed, signal.SIGKILL)
+    begun = time.monotonic()
+    parent = os.open(directory.parent, os.O_RDONLY)
+    directory.mkdir()
+    os.fsync(parent)
+    os.close(parent)
+    resumed_s = time.monotonic() - begun
+    cluster.local("up")
+    time.sleep(pause_s)
+    leader = cluster.leader()
+    return {"resumed_s": round(resumed_s, 2),
+            "leader_cpu_s": round(cpu_seconds(leader) - cpu.get(leader, 0), 2),
+            "elections": cluster.leading()["term"] - term,
+            "sessions_lapsed": cluster.lapses() - lapses,
+            "sessions_ended": len(sessions - cluster.sessions()),
+            "handshakes": [cluster.handshakes(master) - handshakes.get(master["pid"], 0) for master in cluster.masters()]}
+
+
+def failover(cluster: Cluster, count: int, rounds: int, pause_s: float) -> None:
+    cluster.open_metrics()
     mount = cluster.mount()
-
-    def change_after_death(name: str) -> float:
-        os.kill(cluster.leader(), signal.SIGKILL)
-        begun = time.monotonic()
-        directory = os.open(mount, os.O_RDONLY)
-        os.mkdir(mount / name)
-        os.fsync(directory)
-        os.close(directory)
-        took = time.monotonic() - begun
-        cluster.local("up")
-        time.sleep(3)
-        return round(took, 2)
-
     with cluster.played(count):
-        say("failover", mounts=count, resumed_s=[change_after_death(f"all-{number}") for number in range(3)])
+        found = [one_failover(cluster, mount / f"all-{number}", pause_s) for number in range(rounds)]
+        figures = {name: [one[name] for one in found] for name in found[0] if name != "handshakes"}
+        say("failover", mounts=count, **figures, most_handshakes=[max(one["handshakes"]) for one in found],
+            handshakes_by_master=[one["handshakes"] for one in found])
         with cluster.played(10) as silent:
             silent[0].send_signal(signal.SIGSTOP)
-            say("failover_with_silent_mounts", resumed_s=change_after_death("silent"))
+            say("failover_with_silent_mounts", resumed_s=one_failover(cluster, mount / "silent", 0)["resumed_s"])
 
 
 def main() -> None:
@@ -171,11 +223,15 @@ def main() -> None:
     parser.add_argument("--dir", type=Path, default=Path("/var/tmp/cairn-many-mounts"), help="must not exist")
     parser.add_argument("--idle", type=int, default=10_000, help="mounts for idling and snapshots; 0: skip")
     parser.add_argument("--failover", type=int, default=1000, help="mounts for the leader's death; 0: skip")
+    parser.add_argument("--rounds", type=int, default=5, help="deaths of the leader")
+    parser.add_argument("--pause", type=float, default=12, help="seconds after each restart; above the session time, so that each end is counted")
     arguments = parser.parse_args()
-    for measure, count in ((idle_and_snapshots, arguments.idle), (failover, arguments.failover)):
-        if count > 0:
-            with cluster_for(arguments) as cluster:
-                measure(cluster, count)
+    if arguments.idle > 0:
+        with cluster_for(arguments) as cluster:
+            idle_and_snapshots(cluster, arguments.idle)
+    if arguments.failover > 0:
+        with cluster_for(arguments) as cluster:
+            failover(cluster, arguments.failover, arguments.rounds, arguments.pause)
 
 
 if __name__ == "__main__":
