@@ -128,10 +128,11 @@ add_subdirectory(mirror)
 add_subdirectory(rates)
 add_subdirectory(recovery)
 add_subdirectory(rules)
+add_subdirectory(silence)
 add_subdirectory(survival)
 cairn_test_program(cairn_sim SOURCES sim_main.cc
-  DEPS cairn::mirror_sim cairn::random_workload cairn::recovery_sim cairn::rules_sim cairn::survival_sim
-       cairn::allocator CLI11::CLI11)
+  DEPS cairn::mirror_sim cairn::random_workload cairn::recovery_sim cairn::rules_sim cairn::silence_sim
+       cairn::survival_sim cairn::allocator CLI11::CLI11)
 cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 100 LONG 200 ARGS --masters 1)
 # With copies between files.
 cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 LONG 20 ARGS --copies)
@@ -226,6 +227,8 @@ cairn_seeds_test(sim_kernel_tail_seed PROGRAM cairn_sim SEED 420059 COUNT 1 ARGS
 # Their processes die at random messages, and are replaced.
 cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 40 ARGS --kernel --restarts --sync-names --faults none)
 cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 LONG 30 ARGS --kernel --restarts)
+# They fall silent, and keep their sessions.
+cairn_seeds_test(sim_silence_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --silence)
 cairn_seeds_test(sim_kernel_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --kernel --twice)
 cairn_seeds_test(sim_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --twice)
 add_subdirectory(group)

@@ -13,6 +13,7 @@
 #include "tests/sim/random_workload.h"
 #include "tests/sim/recovery/recovery_run.h"
 #include "tests/sim/rules/rules_run.h"
+#include "tests/sim/silence/silence_run.h"
 #include "tests/sim/survival/survival_run.h"
 
 namespace cairn {
@@ -40,6 +41,7 @@ struct Arguments {
   bool survival = false;
   bool has_operator = false;
   bool recovery = false;
+  bool silence = false;
   bool restarts = false;
   bool unfinalized = false;
   double bound = 0;
@@ -53,6 +55,7 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
              std::map<std::string, uint64_t>& counts) {
   auto run_workload = arguments.survival   ? survival::run_survival_seed
                       : arguments.recovery ? recovery::run_recovery_seed
+                      : arguments.silence  ? silence::run_silence_seed
                       : arguments.mirror   ? mirror::run_mirror_seed
                       : arguments.rules    ? rule_sim::run_rules_seed
                       : arguments.trees    ? run_tree_seed
@@ -91,11 +94,12 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
   } else if (!ok) {
     fmt::print("  {}\n  again: cairn_sim {}{}{}{}--seed {} --masters {} --steps {} --faults {} --story\n",
                result.failure,
-               arguments.kernel   ? "--kernel "
-               : arguments.rules  ? "--trees --rules "
-               : arguments.trees  ? "--trees "
-               : arguments.copies ? "--copies "
-                                  : "",
+               arguments.kernel    ? "--kernel "
+               : arguments.silence ? "--silence "
+               : arguments.rules   ? "--trees --rules "
+               : arguments.trees   ? "--trees "
+               : arguments.copies  ? "--copies "
+                                   : "",
                arguments.names        ? "--names "
                : arguments.sync_names ? "--sync-names "
                                       : "",
@@ -136,6 +140,7 @@ int run(int argc, char** argv) {
                "With --survival: add maintenances, drains and full disks, and act on the masters' answers")
       ->needs("--survival");
   app.add_flag("--recovery", arguments.recovery, "Instead: restore the metadata, with disks that return late");
+  app.add_flag("--silence", arguments.silence, "Instead: mounts with kernels fall silent, and keep their sessions");
   app.add_option("--bound", arguments.bound,
                  "With --kernel: seconds that a call may take (default: what the worst faults may cost)");
   app.add_flag("--names", arguments.names, "Mounts change names locally, and report to the masters afterwards");

@@ -67,6 +67,8 @@ struct SimKernelSettings {
   uint64_t evicts_one_in = 200;
   // Called when the kernel itself discards a file's newer bytes or size, in a case that docs/limits.md names.
   std::function<void(uint64_t inode)> on_known_gap;
+  // Linux reports this at the next fsync, which the model does not.
+  std::function<void()> on_failed_write_back;
   // Receives one line per request, reply and notification, for people.
   std::function<void(const std::string&)> trace;
 };

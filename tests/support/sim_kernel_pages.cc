@@ -369,6 +369,7 @@ Task<int> SimKernel::write_back(InodePtr inode, PagePtr page) {
     std::string data(page->data.data(), std::min(kSimPageBytes, inode->size - at));
     answer = co_await send_write(file, at, std::move(data), FUSE_WRITE_CACHE);
     --inode->write_backs;
+    if (answer.error != 0 && settings_.on_failed_write_back) settings_.on_failed_write_back();
     invalidate_attributes(*inode);
   }
   page->write_back = false;
