@@ -25,6 +25,7 @@ constexpr Duration kShort = 5s;
 // Until a mount reaches the masters again: TCP repeats a lost SYN after a second, and the mount pauses between
 // attempts.
 constexpr Duration kReconnect = 2s;
+constexpr Duration kLapsedAfter = 12s;
 constexpr Duration kErrorsAreTold = 90s;
 constexpr Duration kDurableWithin = 5s;  // until written data is durable without an fsync
 constexpr Duration kFreedWithin = 60s;   // files without a name: the session of a dead mount must end first
@@ -180,7 +181,7 @@ void KernelRun::watch() {
       mounted_[mount].stopped = false;
     }
   }
-  Duration bound = options_.faults == 0 ? kBoundWithoutFaults : kBoundWithFaults;
+  Duration bound = options_.faults == 0 ? kBoundWithoutFaults : kBoundWithFaults + long_silence_;
   if (options_.bound > Duration::zero()) bound = options_.bound;
   watch_locks();
   for (const auto& [number, call] : calls_) {
@@ -469,6 +470,23 @@ void KernelRun::cut_mount(size_t mount, Duration duration) {
   });
 }
 
+// If the mount's session will lapse, sometimes kills the leader after that. Once per run, the silence may last for
+// minutes. Returns its duration.
+Duration KernelRun::vary_lapse(Duration duration) {
+  if (duration < kLapsedAfter) return duration;
+  const std::unique_ptr<Random> random = make_seeded_random(static_cast<uint64_t>(duration.count()));
+  if (long_silence_ == 0s && random->chance(1, 6)) duration = long_silence_ = 6 * duration;
+  if (random->chance(1, 2)) return duration;
+  later(kLapsedAfter + Duration(random->below((duration - kLapsedAfter).count() + 1)), [this] {
+    const size_t leader = cluster_.leading_master().value_or(0);
+    tell("fault: the leader dies during a lapse");
+    master_changes();
+    cluster_.master(leader).crash(Crash::kProcess);
+    later(1s, [this, leader] { cluster_.start_master(leader); });
+  });
+  return duration;
+}
+
 // One fault at a time, with a pause to recover.
 void KernelRun::next_fault() {
   if (now() < calm_at_ + quiet_time_ || dead_sessions_.need_calm(now())) return;
@@ -497,11 +515,11 @@ void KernelRun::next_fault() {
     case kKillMount:
       return crash_mount(mount);
     case kPartition:
-      return cut_mount(mount, duration);
+      return cut_mount(mount, vary_lapse(duration));
     case kReset:
       return cluster_.simulator().reset_connections(cluster_.mount_node(mount), cluster_.master(master));
     case kPause:
-      return stop_mount(mount, duration);
+      return stop_mount(mount, vary_lapse(duration));
     default:
       master_changes();
       if (masters.size() > 1) cluster_.administrator().spawn(cluster_.transfer_leadership(MasterId{}));

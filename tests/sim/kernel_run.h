@@ -104,6 +104,7 @@ class KernelRun {
   std::optional<Duration> fate(size_t mount);
   void crash_mount(size_t mount);
   Duration silence_mount(size_t mount, Duration duration);
+  Duration vary_lapse(Duration duration);
   void stop_mount(size_t mount, Duration duration);
   void cut_mount(size_t mount, Duration duration);
   void data_may_be_lost(size_t mount, TimePoint calm_since);
@@ -251,6 +252,7 @@ class KernelRun {
   uint64_t lives_ = 0;
   LockHistory locks_;
   std::multimap<TimePoint, std::function<void()>> later_;
+  Duration long_silence_{};  // zero: there was none
   TimePoint calm_at_{};
   DeadSessions dead_sessions_;
   Duration quiet_time_{};

@@ -264,9 +264,23 @@ class TreeRun {
     simulator().run_for(seconds(1));
   }
 
+  // After the lapse, the leader may die, and the mount may hang for minutes.
+  void hang(SimNode& node) {
+    const std::unique_ptr<Random> random = make_seeded_random(simulator().events());
+    node.pause();
+    simulator().run_for(seconds(13));
+    if (random->chance(1, 3)) {
+      const size_t master = cluster_.leading_master().value_or(0);
+      tell(fmt::format("master {} dies", master));
+      cluster_.master(master).crash(Crash::kProcess);
+      cluster_.start_master(master);
+    }
+    stop_for(node, seconds(random->chance(1, 8) ? random->below(150) : 0));
+  }
+
   void lose_mount(size_t mount) {
     const bool hangs = random_->chance(1, 2);
-    tell(fmt::format("mount {} {}", mount, hangs ? "hangs until its session has ended" : "dies"));
+    tell(fmt::format("mount {} {}", mount, hangs ? "hangs until its session has lapsed" : "dies"));
     for (Program& program : programs_) {
       if (program.mount == mount && program.running) program.doubtful = std::min(program.doubtful, ++order_);
       if (program.mount == mount && !hangs) program.running = false;
@@ -274,7 +288,7 @@ class TreeRun {
     volumes_.lose_mount(mount);
     crossings_.lose_mount(mount, !hangs);
     if (hangs) {
-      stop_for(cluster_.mount_node(mount), seconds(13));
+      hang(cluster_.mount_node(mount));
     } else {
       cluster_.mount_node(mount).crash(Crash::kProcess);
       cluster_.start_mount(mount);
