@@ -111,6 +111,7 @@ Result<EmptyReply> Recalls::answer(const AnswerRecallsRequest& request) {
   TimePoint now = core_.world().clock().now();
   const TimePoint oldest = told->asked.empty() ? now : told->asked.begin()->second;
   const Causes::Scope cause(core_.world().executor().causes(), recall_ended(told->name, oldest));
+  const std::set<InodeId> slots = page_slots_of(request.session);
   for (const RecallAnswer& answer : request.answers) {
     LeaseTable::Answered answered = table_.answered(request.session, answer);
     if (!answered.known) continue;
@@ -121,6 +122,10 @@ Result<EmptyReply> Recalls::answer(const AnswerRecallsRequest& request) {
       told->asked.erase(asked);
     }
     if (answered.complete) complete(answered.complete);
+  }
+  // Otherwise the session would seem to write pages during its next recall, which would end it if it is silent.
+  for (const InodeId inode : slots) {
+    if (!table_.asked_for_all(request.session, inode)) page_slots_.erase(inode);
   }
   lowered_.notify_all();
   if (told->asked.empty()) unanswered_.erase(request.session);

@@ -229,6 +229,20 @@ TEST_F(LapsesTest, AMountWithAPageSlotIsNotPassed) {
   EXPECT_FALSE(lives(anna_));
 }
 
+TEST_F(LapsesTest, AnEarlierPageSlotIsNoNeed) {
+  ASSERT_TRUE(reads(anna_, file_));
+  const auto cut = truncate();
+  pass(1s);
+  ASSERT_TRUE(anna_.ask(WriteLeaseRequest{.inode = file_, .renew = true}));
+  anna_.answer(anna_.recalls().at(0).sequence);
+  ASSERT_TRUE(succeeds_soon(cut));
+  ASSERT_TRUE(reads(anna_, file_));
+  const auto again = truncate();
+  pass(kSessionTime + 1500ms);
+  EXPECT_TRUE(succeeds_soon(again));
+  EXPECT_TRUE(lives(anna_));
+}
+
 TEST_F(LapsesTest, ANewLeaderTrustsNoVoidLease) {
   ASSERT_TRUE(reads(anna_, file_));
   fall_silent();
