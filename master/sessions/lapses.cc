@@ -136,14 +136,17 @@ Task<bool> Lapses::lapse_instead_of_ending(SessionId session) {
 
 // ---------------------------------------------------------------- returning
 
-// Returns whether all deferred recalls are answered. A mount that renews, but answers none, would never get time.
+// Returns whether all deferred recalls are answered. A mount that renews, but ignores one, would never get time.
 Task<bool> Lapses::catch_up(SessionId session) {
-  const size_t before = table_.deferred_of(session);
+  const auto oldest_recall = [&] {
+    const std::vector<Recall> pending = table_.pending_of(session, 0, 1);
+    return pending.empty() ? 0 : pending.front().sequence;
+  };
+  const uint64_t before = oldest_recall();
   co_await recalls_.ask_deferred(session, now() + kCatchUpWait);
-  const size_t left = table_.deferred_of(session);
   State* state = find(session);
-  if (!state || left == 0) co_return state != nullptr;
-  state->in_vain = left == before ? state->in_vain + kCatchUpWait : Duration();
+  if (!state || table_.deferred_of(session) == 0) co_return state != nullptr;
+  state->in_vain = oldest_recall() == before ? state->in_vain + kCatchUpWait : Duration();
   if (state->in_vain >= session_time()) co_await end(session, "it returned, but did not answer its recalls");
   co_return false;
 }

@@ -201,13 +201,34 @@ TEST_F(LapsesTest, AnUnansweredRecallOfASharedLeaseEndsNoSession) {
 }
 
 TEST_F(LapsesTest, AMountThatRenewsButAnswersNoRecallLosesItsSession) {
-  ASSERT_TRUE(reads(anna_, file_));
+  const std::vector<InodeId> files = {file_, make("g"), make("h")};
+  for (const InodeId file : files)
+    ASSERT_TRUE(reads(anna_, file));
   fall_silent();
   EXPECT_TRUE(succeeds_soon(truncate()));
   EXPECT_EQ(renew(anna_), 1U);
-  EXPECT_EQ(renew(anna_), 1U);
-  EXPECT_FALSE(anna_.ask(renewal(anna_)));
+  for (const InodeId file : files) {  // further missed recalls give it no more time
+    EXPECT_TRUE(lives(anna_));
+    const auto renewed = anna_.begin(renewal(anna_));
+    master_.simulator().run_for(100ms);
+    ASSERT_TRUE(bert_.mutate(SetAttributesOp{.inode = file, .mode = 0600}));
+    pass(1s);
+  }
   EXPECT_FALSE(lives(anna_));
+}
+
+TEST_F(LapsesTest, ConstantChangesDoNotKeepAReturnedMountWaiting) {
+  ASSERT_TRUE(reads(anna_, file_));
+  fall_silent();
+  ASSERT_TRUE(bert_.mutate(SetAttributesOp{.inode = file_, .mode = 0600}));
+  const auto renewed = anna_.begin(renewal(anna_));
+  for (uint32_t mode : {0601U, 0602U}) {
+    const uint64_t recall = anna_.recalls().at(0).sequence;
+    ASSERT_TRUE(bert_.mutate(SetAttributesOp{.inode = file_, .mode = mode}));
+    anna_.answer(recall);
+  }
+  ASSERT_TRUE(succeeds_soon(renewed));
+  EXPECT_EQ(renewed->value()->duration_ms, 3000U);
 }
 
 TEST_F(LapsesTest, StalePagesOfAMappingAreNotWritten) {
