@@ -222,6 +222,7 @@ TEST_F(LapsesTest, ConstantChangesDoNotKeepAReturnedMountWaiting) {
   fall_silent();
   ASSERT_TRUE(bert_.mutate(SetAttributesOp{.inode = file_, .mode = 0600}));
   const auto renewed = anna_.begin(renewal(anna_));
+  master_.simulator().run_for(100ms);
   for (uint32_t mode : {0601U, 0602U}) {
     const uint64_t recall = anna_.recalls().at(0).sequence;
     ASSERT_TRUE(bert_.mutate(SetAttributesOp{.inode = file_, .mode = mode}));
