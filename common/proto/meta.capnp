@@ -62,6 +62,7 @@ struct OpenRequest {
   session @0 :UInt64 $as("SessionId");
   inode @1 :UInt64 $as("InodeId");
   write @2 :Bool;
+  isOpen @3 :Bool;                # it is open already: wait for no writer, and grant no lease
 }
 
 struct AttributesReply {

@@ -540,7 +540,14 @@ Task<Result<AttributesReply>> MetaService::open(OpenRequest request, RpcRequest 
   // Otherwise this session could still be among the holders below, and be removed from them just afterwards.
   Result<void> closed = co_await wait_closed(request.session, request.inode, rpc.deadline);
   if (!closed) co_return closed.error();
-  Result<MetaLeases::Seen> seen = co_await leases_.written_attributes(request.session, request.inode, rpc.deadline);
+  // A mount reports an open file while it handles a recall. After a lapse, another mount may be writing the file.
+  Result<MetaLeases::Seen> seen = MetaLeases::Seen();
+  if (request.is_open) {
+    const Result<Attributes> stored = co_await leases_.attributes_of(request.inode);
+    seen = stored ? Result<MetaLeases::Seen>(MetaLeases::Seen{.attributes = *stored, .mark = {}}) : stored.error();
+  } else {
+    seen = co_await leases_.written_attributes(request.session, request.inode, rpc.deadline);
+  }
   // After an error, the file still counts as open until the client closes it: the client may have sent the request
   // again, and both share one entry in the list.
   if (!seen) co_return seen.error();

@@ -123,7 +123,7 @@ Task<void> open_early(Client& client, Inode& inode) {
 Task<void> tell_open(Client& client, Inode& inode) {
   Using use(inode);
   client.files.report_begins(inode);
-  auto reply = co_await client.master.ask(OpenRequest{.inode = inode.id()});
+  auto reply = co_await client.master.ask(OpenRequest{.inode = inode.id(), .is_open = true});
   if (!reply) co_return client.files.report_failed(inode.id());  // the lease then ends with the session
   if (client.files.counted_open(inode)) co_return;
   client.files.counted(inode);

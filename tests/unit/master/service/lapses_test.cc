@@ -232,6 +232,14 @@ TEST_F(LapsesTest, ConstantChangesDoNotKeepAReturnedMountWaiting) {
   EXPECT_EQ(renewed->value()->duration_ms, 3000U);
 }
 
+TEST_F(LapsesTest, AReturningMountReportsAnOpenFileWithoutWaitingForItsWriter) {
+  ASSERT_TRUE(reads(anna_, file_));
+  fall_silent();
+  ASSERT_TRUE(bert_.ask(WriteLeaseRequest{.inode = file_}));
+  EXPECT_TRUE(succeeds_soon(anna_.begin(OpenRequest{.inode = file_, .is_open = true})));
+  EXPECT_TRUE(bert_.recalls().empty());
+}
+
 TEST_F(LapsesTest, StalePagesOfAMappingAreNotWritten) {
   ASSERT_TRUE(reads(anna_, file_));
   fall_silent();
