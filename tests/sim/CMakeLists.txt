@@ -80,6 +80,7 @@ cairn_test(sim_test
     locked_snapshots_test.cc
     locks_test.cc
     longest_lists_test.cc
+    losses_test.cc
     lost_segments_test.cc
     lost_replicas_test.cc
     lost_session_test.cc
