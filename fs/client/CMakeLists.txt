@@ -3,6 +3,7 @@ cairn_library(client
     access_times.cc
     client.cc
     file_locks.cc
+    file_losses.cc
     file_system.cc
     handles.cc
     idle_leases.cc

@@ -92,8 +92,9 @@ WriterShared Client::writer_dependencies() {
           .gave_up =
               [this](InodeId inode) {
                 const Inode* file = inodes.find(inode);
-                note_loss(file && file->writer() ? file->writer()->last_error() : Error(ErrorCode::kIo));
-                handles.keep_errors(inode);
+                const Error error = file && file->writer() ? file->writer()->last_error() : Error(ErrorCode::kIo);
+                note_loss(error);
+                handles.write_failed(inode, error);
                 view.writer_gave_up(inode);
               },
           .lost =

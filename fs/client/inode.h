@@ -17,8 +17,9 @@
 
 #include "common/proto/messages.h"
 #include "common/runtime/clock.h"
+#include "fs/client/file_losses.h"
+#include "fs/client/sqlite_rules.h"
 #include "fs/client/state/state_memory.h"
-#include "fs/client/write/sqlite_log.h"
 
 namespace cairn {
 
@@ -109,10 +110,9 @@ struct Inode {
     bool leased = lease.stage != HeldState::Stage::kNone || lease.lowering || lease.returns > 0;
     bool counted_open = counted != Counted::kNo || close_on_its_way;
     bool busy =
-        uses > 0 || changing > 0 || opening > 0 || in_journal || has_losses() || close_report != CloseReport::kNone;
+        uses > 0 || changing > 0 || opening > 0 || in_journal || losses.any() || close_report != CloseReport::kNone;
     return !leased && !recalls && edition == 0 && !file && !counted_open && !busy;
   }
-  bool has_losses() const { return changes_lost || data_lost || fails_sync; }
 
   // ---- extended attributes, symlink target and chunk, valid for the current cache generation
   void heard_xattrs(uint64_t change, std::vector<std::string> names);  // `change`: of the attributes they came with
@@ -165,13 +165,10 @@ struct Inode {
   // ---- own changes under an exclusive lease (Journal)
   uint64_t journaled = 0;     // position of the last change in the journal
   bool in_journal = false;    // some are not yet reported to the masters, so their attributes are outdated
-  bool changes_lost = false;  // some were lost with a session, and no fsync has reported it
   bool synced = false;        // by a program: later changes of its names are on disk when they return
 
-  // ---- losses (Inodes::lose_data())
-  bool data_lost = false;   // and no fsync has reported it
-  bool incomplete = false;  // data was lost since it was last opened for writing, or emptied
-  bool fails_sync = false;  // data or changes were lost, and neither an fsync nor `cairn sync` has reported it
+  // ---- losses (Inodes)
+  FileLosses losses;
   uint32_t creator = 0;     // the thread that has created it on this mount (LostFiles); 0: unknown, or a directory
 
   // ---- open handles (LocalFiles)

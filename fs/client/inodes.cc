@@ -152,27 +152,42 @@ std::vector<Inode*> Inodes::working() {
 }
 
 void Inodes::lose_data(Inode& inode, ErrorCode cause) {
-  inode.data_lost = inode.incomplete = true;
-  set_fails_sync(inode, true, cause);
+  if (on_loss_) on_loss_(inode, cause);
+  inode.losses.lose_data();
+  losses_changed(inode);
 }
 
-void Inodes::set_fails_sync(Inode& inode, bool fails, ErrorCode cause) {
-  if (fails && on_loss_) on_loss_(inode, cause);
-  inode.fails_sync = fails;
-  if (fails || inode.data_lost) {
-    with_losses_.insert(inode.id());
-  } else {
-    with_losses_.erase(inode.id());
-    let_go(inode);
-  }
-  keep(inode);
+void Inodes::lose_changes(Inode& inode, bool answered) {
+  if (answered && on_loss_) on_loss_(inode, ErrorCode::kIo);
+  inode.losses.lose_changes(answered);
+  losses_changed(inode);
+}
+
+void Inodes::restore_losses(Inode& inode, const KeptInode& kept) {
+  inode.losses = FileLosses(kept);
+  if (inode.losses.fails_sync() && on_loss_) on_loss_(inode, ErrorCode::kIo);
+  list_losses(inode);
 }
 
 bool Inodes::take_data_loss(Inode& inode) {
-  if (!inode.has_losses()) return false;
-  const bool lost = std::exchange(inode.data_lost, false);
-  set_fails_sync(inode, inode.fails_sync && inode.changes_lost);
+  if (!inode.losses.any()) return false;
+  const bool lost = inode.losses.take_data();
+  losses_changed(inode);
   return lost;
+}
+
+void Inodes::losses_changed(Inode& inode) {
+  list_losses(inode);
+  if (!inode.losses.any()) let_go(inode);
+  keep(inode);
+}
+
+void Inodes::list_losses(const Inode& inode) {
+  if (inode.losses.fails_sync() || inode.losses.has_lost_data()) {
+    with_losses_.insert(inode.id());
+  } else {
+    with_losses_.erase(inode.id());
+  }
 }
 
 void Inodes::keep(Inode& inode) {
@@ -189,13 +204,10 @@ void Inodes::keep(Inode& inode) {
   if ((inode.counted != Counted::kNo && !maybe) || inode.close_on_its_way) kept.flags |= KeptInode::kCounted;
   if (inode.opening > 0 || maybe) kept.flags |= KeptInode::kOpening;
   if (inode.file && inode.file->removed == LocalFile::Removed::kKept) kept.flags |= KeptInode::kRemoved;
-  if (inode.changes_lost) kept.flags |= KeptInode::kChangesLost;
-  if (inode.data_lost) kept.flags |= KeptInode::kDataLost;
-  if (inode.fails_sync) kept.flags |= KeptInode::kFailsSync;
   if (inode.synced) kept.flags |= KeptInode::kSynced;
   if (inode.close_report != CloseReport::kNone) kept.flags |= KeptInode::kClosed;
-  if (kept.flags == 0) return inode.record.erase();
-  if (inode.incomplete) kept.flags |= KeptInode::kIncomplete;
+  if (kept.flags == 0 && !inode.losses.any()) return inode.record.erase();
+  kept.flags |= inode.losses.kept_flags();
   memory_->put(inode.record, kept);
 }
 
@@ -209,7 +221,7 @@ void Inodes::clean(const std::function<void(const Inode&)>& deleting) {
       if (inode.synced) synced_.add(id);
       if (deleting) deleting(inode);
       all_.erase(found);
-    } else if (inode.lease.stage == HeldState::Stage::kNone && !inode.file && !inode.has_losses()) {
+    } else if (inode.lease.stage == HeldState::Stage::kNone && !inode.file && !inode.losses.any()) {
       busy.push_back(id);
     }
   }

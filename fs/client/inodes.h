@@ -78,13 +78,16 @@ class Inodes {
   // Sorted by inode number.
   std::vector<Inode*> working();
 
-  // ---- losses. They outlive a file's handles, because programs sync or rename files that others have closed.
+  // ---- losses, as in FileLosses
+  // `callback` runs before a loss that `cairn sync` will report is recorded.
   void on_loss(std::function<void(const Inode&, ErrorCode cause)> callback) { on_loss_ = std::move(callback); }
   void lose_data(Inode& inode, ErrorCode cause = ErrorCode::kIo);
-  void set_fails_sync(Inode& inode, bool fails, ErrorCode cause = ErrorCode::kIo);
-  // Returns whether data was lost. The caller reports that, or the data is no longer needed.
+  void lose_changes(Inode& inode, bool answered);
+  void restore_losses(Inode& inode, const KeptInode& kept);
   bool take_data_loss(Inode& inode);
-  const std::set<InodeId>& with_losses() const { return with_losses_; }  // Inode::data_lost or Inode::fails_sync
+  // Call after any other change of Inode::losses.
+  void losses_changed(Inode& inode);
+  const std::set<InodeId>& with_losses() const { return with_losses_; }  // lost data, or a loss for `cairn sync`
 
   // ---- for the mount's next process
   void keep_in(StateMemory& memory) { memory_ = &memory; }
@@ -101,6 +104,8 @@ class Inodes {
   size_t size() const { return all_.size(); }
 
  private:
+  void list_losses(const Inode& inode);
+
   boost::unordered_flat_map<InodeId, std::unique_ptr<Inode>, std::hash<InodeId>> all_;
   size_t blind_changes_ = 0;
   std::set<InodeId> with_losses_;

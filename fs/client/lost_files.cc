@@ -7,7 +7,7 @@ namespace cairn {
 void LostFiles::add(const Inode& file, ErrorCode cause) {
   recent_until_ = clock_.now() + kKeptFor;
   const bool handle_reports = file.writer() && file.writer()->open();
-  if (file.creator == 0 || file.fails_sync || handle_reports || file.attributes.nlink == 0) return;
+  if (file.creator == 0 || file.losses.fails_sync() || handle_reports || file.attributes.nlink == 0) return;
   Losses& losses = by_thread_[file.creator];
   losses.files.insert(file.id());
   losses.until = recent_until_;
@@ -21,7 +21,7 @@ Result<void> LostFiles::check(uint32_t thread) {
   Losses& losses = found->second;
   for (std::set<InodeId>& files = losses.files; !files.empty(); files.erase(files.begin())) {
     const Inode* file = inodes_.find(*files.begin());
-    if (file && file->has_losses()) return Error(losses.error, "files that this program has created were lost");
+    if (file && file->losses.any()) return Error(losses.error, "files that this program has created were lost");
   }
   return {};
 }

@@ -33,10 +33,7 @@ void Takeover::restore_inodes() {
     Inode& inode = inodes.get(InodeId(kept.inode));
     inode.record = std::move(record);
     inode.attributes.type = static_cast<FileType>(kept.type);
-    inode.changes_lost = (kept.flags & KeptInode::kChangesLost) != 0;
-    inode.data_lost = (kept.flags & KeptInode::kDataLost) != 0;
-    inode.incomplete = (kept.flags & KeptInode::kIncomplete) != 0;
-    inode.fails_sync = (kept.flags & KeptInode::kFailsSync) != 0;
+    inodes.restore_losses(inode, kept);
     inode.synced = (kept.flags & KeptInode::kSynced) != 0;
     if ((kept.flags & KeptInode::kClosed) != 0) inode.close_report = CloseReport::kInherited;
     parts_.leases.restore(inode, kept);
@@ -46,11 +43,8 @@ void Takeover::restore_inodes() {
     parts_.files.opened(inode, (found.value.flags & KeptHandle::kWrite) != 0);
     parts_.handles.restore(inode, found.value, std::move(found.record));
   }
-  for (const auto& found : all) {
-    Inode& inode = inodes.get(InodeId(found.value.inode));
-    parts_.files.restore(inode, found.value);
-    if (inode.has_losses()) inodes.set_fails_sync(inode, inode.fails_sync);
-  }
+  for (const auto& found : all)
+    parts_.files.restore(inodes.get(InodeId(found.value.inode)), found.value);
 }
 
 void Takeover::restore_writes() {
@@ -178,7 +172,7 @@ void Takeover::lose_writes(InodeId id, const InheritedWrites& writes, const char
     bytes += change.data.size();
   log_error("client.writes_lost", "inode={} bytes={} reason={}", id, bytes, quoted(reason));
   parts_.inodes.lose_data(parts_.inodes.get(id));
-  parts_.handles.writes_lost(parts_.inodes.get(id));
+  parts_.handles.writes_lost(id);
   parts_.kernel_reset.forget_when_served();
 }
 

@@ -112,6 +112,7 @@ PURE = [
     "master/leases/*",
     "master/placement/*",
     "master/redundancy/*",
+    "fs/client/file_losses.*",
     "chunkserver/store/extent_map.*",
     "chunkserver/replication/version_rule.*",
     PLAIN_TYPES,

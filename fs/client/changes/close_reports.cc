@@ -54,7 +54,7 @@ std::vector<InodeId> CloseReports::take_committed() {
   std::erase_if(waiting_, [&](InodeId id) {
     Inode& file = inodes_.get(id);
     const FileWriter* writer = file.writer();
-    if (!origins_.is_on() || file.incomplete || (writer != nullptr && writer->open())) {
+    if (!origins_.is_on() || file.losses.is_incomplete() || (writer != nullptr && writer->open())) {
       forget(file);
       return true;
     }

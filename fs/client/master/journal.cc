@@ -330,10 +330,7 @@ void Journal::refuse(std::span<Entry> entries, const Error& error) {
     if (std::holds_alternative<CommitOp>(entry.entry.op)) continue;  // inherited: its data is written again
     untrue.push_back(&entry);
     for (InodeId id : entry.touched) {
-      Inode* inode = inodes_.find(id);
-      if (!inode) continue;
-      inode->changes_lost = true;
-      inodes_.set_fails_sync(*inode, true);
+      if (Inode* inode = inodes_.find(id)) inodes_.lose_changes(*inode, /*answered=*/true);
     }
     if (refused_) refused_(entry.entry.op, entry.touched);
   }
@@ -363,8 +360,7 @@ void Journal::lost() {
       Inode* inode = inodes_.find(id);
       if (!inode) continue;
       inode->in_journal = false;
-      inode->changes_lost = true;
-      if (!entry.outcome) inodes_.set_fails_sync(*inode, true);
+      inodes_.lose_changes(*inode, /*answered=*/!entry.outcome);
     }
     if (entry.outcome) {
       entry.outcome->known = true;

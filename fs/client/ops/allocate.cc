@@ -39,15 +39,16 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   if (offset > kMaxFileSizeBytes || length > kMaxFileSizeBytes - offset) co_return Error(ErrorCode::kFileTooBig);
-  // Programs ignore errors of this call, so a loss must still be reported by a write or an fsync.
-  Result<void> unseen = client.handles.peek_error(id);
-  if (!unseen && change != FileSystem::RangeChange::kAllocate) co_return unseen;
+  const auto call =
+      change == FileSystem::RangeChange::kAllocate ? FileLosses::Call::kAllocate : FileLosses::Call::kOverwrite;
+  Result<void> unseen = client.handles.check(id, call);
+  if (!unseen) co_return unseen;
   Inode& inode = handle->inode;
   Using use(inode);
   FileWriter& writer = client.files.writer(inode);
   const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
   if (!admitted) co_return admitted.error();
-  const StillWanted allowed = [&] { return client.handles.may_change(id, wanted, unseen); };
+  const StillWanted allowed = [&] { return client.handles.may_change(id, call, wanted, unseen); };
   uint64_t remaining = length;
   auto end = [&](uint64_t size) {
     return keep_size ? size_with_reservation(size, offset + remaining) : offset + remaining;

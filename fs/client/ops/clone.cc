@@ -49,8 +49,7 @@ Task<Result<void>> seal_source(Client& client, const Range& from) {
   if (!sealed) co_return sealed;
   // If data was lost, and this handle has not returned the error yet, do not copy the rest. The next fsync returns it.
   const Handles::Handle* handle = client.handles.find(from.handle);
-  bool untold = handle && handle->flags.write && handle->errors_seen != writer->error_count();
-  co_return untold ? Result<void>(writer->last_error()) : Result<void>();
+  co_return handle != nullptr ? handle->losses.write_error() : Result<void>();
 }
 
 // The master makes the target refer to the source's chunks.
@@ -64,7 +63,7 @@ Task<Result<void>> try_clone(Client& client, const Range& from, const Range& to,
   if (!ready) co_return ready;
   // A commit of a chunk from before the clone must not reach the master after it.
   Semaphore::Permit no_commits = co_await target.pause_commits();
-  if (!client.handles.may_change(to.handle, to.wanted, ready)) co_return ready;
+  if (!client.handles.may_change(to.handle, FileLosses::Call::kOverwrite, to.wanted, ready)) co_return ready;
   const SessionId only_in = client.locks.session_of(to.inode.id(), to.handle);
   CloneRangeOp op{.source = from.inode.id(),
                   .source_offset = from.offset,
@@ -101,7 +100,7 @@ Task<Result<uint64_t>> copy_range(Client& client, HandleId from, uint64_t from_o
   if (!source || !target || !target->flags.write) co_return Error(ErrorCode::kBadHandle);
   if (to_offset > kMaxFileSizeBytes || length > kMaxFileSizeBytes - to_offset)
     co_return Error(ErrorCode::kNotSupported);  // the caller then writes, and learns at which byte the limit is
-  Result<void> unseen = client.handles.peek_error(to);  // the error stays: programs fall back to writing
+  Result<void> unseen = client.handles.check(to, FileLosses::Call::kOverwrite);
   if (!unseen) co_return unseen.error();
   Range read{.handle = from, .inode = source->inode, .offset = from_offset, .wanted = {}};
   Range written{.handle = to, .inode = target->inode, .offset = to_offset, .wanted = std::move(wanted)};

@@ -1,6 +1,6 @@
 #include "common/base/log.h"
 #include "fs/client/client.h"
-#include "fs/client/sqlite_locks.h"
+#include "fs/client/sqlite_rules.h"
 
 namespace cairn::ops {
 
@@ -9,13 +9,11 @@ Task<Result<void>> set_lock(Client& client, HandleId id, FileLock lock, std::sha
     Handles::Handle* handle = client.handles.find(id);
     if (!handle) co_return Error(ErrorCode::kBadHandle);
     if (wait && wait->given_up()) co_return Error(ErrorCode::kInterrupted);  // the next call must report a loss
-    if (lock.mode != LockMode::kUnlock && handle->locks_lost) {
-      // SQLite must reopen its database. It never retakes the locks that keep other processes from deleting its log.
-      if (!is_sqlite_transaction(lock)) (void)client.handles.take_locks_lost(*handle);
-      co_return Error(ErrorCode::kIo, "locks of this handle were lost");
-    }
+    const auto call = is_sqlite_transaction(lock) ? FileLosses::Call::kSqliteLock : FileLosses::Call::kLock;
+    const Result<void> unseen = lock.mode == LockMode::kUnlock ? Result<void>() : client.handles.report(id, call);
+    if (!unseen) co_return unseen;
     Result<void> set = co_await client.locks.set(handle->inode.id(), id, lock, wait);
-    if (set && lock.mode != LockMode::kUnlock) client.handles.lock_taken(id);
+    if (set && lock.mode != LockMode::kUnlock) client.handles.lock_set(id);
     // If the program has lost no locks with the session, it gets the lock in the new one.
     if (!set.failed_with(ErrorCode::kSessionEnded)) co_return set;
   }

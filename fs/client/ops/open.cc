@@ -89,7 +89,7 @@ Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs fl
     co_return done.error();
   }
   const bool begins_anew = flags.truncate || (flags.write && !(inode.writer() && inode.writer()->open()));
-  if (begins_anew && std::exchange(inode.incomplete, false)) client.inodes.keep(inode);
+  if (begins_anew && inode.losses.begin_again()) client.inodes.keep(inode);
   client.files.opened(inode, flags.write);
   if (flags.write) client.origins.opened(inode, request);
   if (flags.write && !inode.in_journal && !inode.writer()->dirty()) inode.creator = 0;  // its work is durable

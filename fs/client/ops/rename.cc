@@ -15,7 +15,7 @@ constexpr uint32_t kRenameExchange = 2;
 constexpr uint32_t kRenameWhiteout = 4;
 
 bool lacks_data_on_disk(const Inode* inode) {
-  return inode && (inode->data_lost || (inode->writer() && inode->writer()->dirty()));
+  return inode && (inode->losses.has_lost_data() || (inode->writer() && inode->writer()->dirty()));
 }
 
 // A file that replaces another one must be on disk first, or a crash could leave neither the old content nor the new.
@@ -37,7 +37,7 @@ Task<Result<void>> write_what_replaces(Client& client, InodeId parent, std::stri
   Result<void> synced;
   if (inode->writer()) synced = co_await inode->writer()->sync();
   if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);  // the next call needs the error
-  if (inode->data_lost && client.inodes.take_data_loss(*inode) && synced)
+  if (inode->losses.has_lost_data() && client.inodes.take_data_loss(*inode) && synced)
     synced = Error(ErrorCode::kIo, "written data of the new file was lost");
   co_return synced;
 }

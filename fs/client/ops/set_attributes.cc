@@ -75,7 +75,7 @@ Result<AttributesView> learn_size(Client& client, Inode& inode, const Attributes
   if (!reply && inode.writer()) inode.writer()->size_in_doubt();
   if (!reply) return reply.error();
   if (inode.writer()) inode.writer()->truncated(reply->attributes);
-  if (size == 0 && std::exchange(inode.incomplete, false)) client.inodes.keep(inode);
+  if (size == 0 && inode.losses.begin_again()) client.inodes.keep(inode);
   if (inode.reader()) inode.reader()->forget_layout();
   Result<AttributesView> view = learn(client, reply);
   trim_after_truncation(client, before, reply->attributes);
@@ -88,7 +88,8 @@ Task<Result<AttributesView>> set_size(Client& client, Inode& inode, FileSystem::
   // Without its lock, a truncation would cut off what others have written since.
   const SessionId only_in = client.locks.session_of(inode.id(), changes.handle);
   const bool is_new = !client.effects.has_earlier(changes.request);
-  const auto check_locks = [&] { return is_new ? client.handles.check_locks(changes.handle) : Result<void>(); };
+  const auto report_locks = [&] { return client.handles.report(changes.handle, FileLosses::Call::kTruncate); };
+  const auto check_locks = [&] { return is_new ? report_locks() : Result<void>(); };
   if (const Result<void> locked = check_locks(); !locked) co_return locked.error();
   Result<bool> extended = false;
   if (is_new) extended = co_await extend_locally(client, inode, op_of(inode.id(), changes));
@@ -99,7 +100,7 @@ Task<Result<AttributesView>> set_size(Client& client, Inode& inode, FileSystem::
   if (const Result<void> locked = check_locks(); !locked) co_return locked.error();  // lost during the waits
   const Attributes before = inode.attributes;
   const Result<MutationReply> reply = co_await change(client, inode, changes, only_in);
-  if (reply.failed_with(ErrorCode::kIo)) (void)client.handles.check_locks(changes.handle);  // this error reports them
+  if (reply.failed_with(ErrorCode::kIo)) (void)report_locks();  // this error reports them
   co_return learn_size(client, inode, before, size, reply);
 }
 

@@ -13,9 +13,10 @@ Task<Result<void>> sync_changes(Client& client, Inode& inode, RequestId request)
   Result<void> told = co_await client.journal.wait_told(inode.id(), client.for_writers.deadline());
   if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
   inode.synced = true;
-  if (inode.changes_lost) client.inodes.let_go(inode);
-  if (std::exchange(inode.changes_lost, false) && told)
-    told = Error(ErrorCode::kIo, "unsaved changes were lost when the session ended");
+  if (inode.losses.take_changes()) {
+    if (told) told = Error(ErrorCode::kIo, "unsaved changes were lost when the session ended");
+    client.inodes.let_go(inode);
+  }
   client.inodes.keep(inode);
   co_return told;
 }
@@ -84,11 +85,12 @@ Task<Result<void>> report_losses_in(Client& client, std::vector<InodeId> trees) 
   const std::set<InodeId> suspects = client.inodes.with_losses();
   for (const InodeId id : suspects) {
     Inode& inode = client.inodes.get(id);
-    if (!inode.fails_sync) continue;
+    if (!inode.losses.fails_sync()) continue;
     const Using use(inode);
     const bool skipped = co_await is_outside(client, inode, trees);
     if (skipped) continue;
-    client.inodes.set_fails_sync(inode, false);
+    (void)inode.losses.take_sync_failure();
+    client.inodes.losses_changed(inode);
     ++count;
   }
   if (count == 0) co_return Result<void>();
@@ -110,12 +112,12 @@ Task<Result<void>> flush(Client& client, HandleId id) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
-  if (!handle->flags.write || !inode.writer()) co_return client.handles.peek_error(id);
+  if (!handle->flags.write || !inode.writer()) co_return client.handles.check(id, FileLosses::Call::kClose);
   Using use(inode);
   Result<void> flushed;
   if (!may_be_left(client, inode)) flushed = co_await inode.writer()->flush();
   if (flushed) flushed = co_await inode.writer()->show_pages();
-  Result<void> unseen = client.handles.peek_error(id);
+  Result<void> unseen = client.handles.check(id, FileLosses::Call::kClose);
   co_return flushed ? std::move(unseen) : std::move(flushed);
 }
 
@@ -124,7 +126,7 @@ Task<Result<void>> fsync(Client& client, HandleId id, bool data_only, RequestId 
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
   Using use(inode);
-  if (std::exchange(handle->knows_changes_lost, false)) inode.changes_lost = false;
+  handle->losses.begin_fsync();
   Result<void> synced;
   if (inode.writer()) {
     synced = co_await inode.writer()->fsync(data_only);
@@ -132,11 +134,9 @@ Task<Result<void>> fsync(Client& client, HandleId id, bool data_only, RequestId 
   }
   if (synced) synced = co_await sync_changes(client, inode, request);
   if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
-  handle = client.handles.find(id);
-  const bool has_own_error = handle && handle->flags.write && !std::exchange(handle->after_loss, false);
-  if (client.inodes.take_data_loss(inode) && !has_own_error && synced)
-    synced = Error(ErrorCode::kIo, "written data was lost");
-  Result<void> unseen = client.handles.unseen_error(id);
+  // If the handle was released meanwhile, the file's next fsync must report the loss.
+  if (client.handles.find(id) == nullptr && inode.losses.has_lost_data()) co_return Error(ErrorCode::kBadHandle);
+  Result<void> unseen = client.handles.end_fsync(id, client.inodes.take_data_loss(inode));
   co_return synced ? std::move(unseen) : std::move(synced);
 }
 
@@ -145,7 +145,7 @@ Task<Result<void>> fsync_directory(Client& client, InodeId directory, RequestId 
   Inode& inode = client.inodes.get(directory);
   Using use(inode);
   Result<void> synced = co_await sync_changes(client, inode, request);
-  if (inode.fails_sync && !inode.changes_lost) client.inodes.set_fails_sync(inode, false);
+  (void)client.inodes.take_data_loss(inode);  // it has no data, but `cairn sync` must not repeat the report
   co_return synced;
 }
 

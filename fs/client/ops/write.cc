@@ -32,12 +32,12 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
     if (!handle) co_return Error(ErrorCode::kBadHandle);
   }
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);  // other users of the handle need its errors
-  Result<void> unseen = client.handles.unseen_error_of_write(*handle);
+  Result<void> unseen = client.handles.report(id, FileLosses::Call::kWrite);
   if (!unseen) co_return unseen.error();
   const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
   if (!admitted) co_return admitted.error();
   Result<uint64_t> at = 0;
-  const StillWanted allowed = [&] { return client.handles.may_change(id, wanted, unseen); };
+  const StillWanted allowed = [&] { return client.handles.may_change(id, FileLosses::Call::kWrite, wanted, unseen); };
   if (client.gate.is_open() && !client.escrow.any_limits()) {
     const ChangeGate::Inside inside(client.gate);
     at = co_await writer.write(offset, std::move(data), allowed, request);
@@ -48,7 +48,7 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
   }
   if (!unseen) at = unseen.error();
   bool heard = !wanted || wanted();
-  if (!at && heard) client.handles.write_error_told(id, at.error());
+  if (!at && heard) client.handles.write_returns(id, at.error());
   if (!at || inode.attributes.no_xattrs) co_return at;
   Result<void> synced = co_await sync_if_wanted(client, id, inode.id());
   if (!synced) co_return synced.error();
@@ -60,7 +60,7 @@ Task<Result<uint64_t>> write_rest(Client& client, HandleId id, std::optional<uin
                                   StillWanted wanted, KeptEffect earlier) {
   if (earlier.lost != 0) {
     const Error lost = session_ended(ErrorCode::kIo);
-    if (!wanted || wanted()) client.handles.write_error_told(id, lost);
+    if (!wanted || wanted()) client.handles.write_returns(id, lost);
     co_return lost;
   }
   Result<void> done;
@@ -112,7 +112,7 @@ Task<Result<Attributes>> prepare_write(Client& client, HandleId id, StillWanted 
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Result<void> unseen;
-  if (!wanted || wanted()) unseen = client.handles.unseen_error_of_write(*handle);
+  if (!wanted || wanted()) unseen = client.handles.report(id, FileLosses::Call::kWrite);
   if (!unseen) co_return unseen.error();
   Inode& inode = handle->inode;
   Using use(inode);
@@ -124,7 +124,7 @@ Task<Result<Attributes>> prepare_write(Client& client, HandleId id, StillWanted 
     if (!touched) leased = touched.error();
   }
   if (leased) co_return inode.attributes;
-  if (!wanted || wanted()) client.handles.write_error_told(id, leased.error());
+  if (!wanted || wanted()) client.handles.write_returns(id, leased.error());
   co_return leased.error();
 }
 

@@ -92,13 +92,13 @@ struct KeptInode {
     kClaimed = 4,        // HeldState::claimed
     kCounted = 8,        // the masters may count it as open here
     kRemoved = 16,       // LocalFile::Removed::kKept
-    kChangesLost = 32,   // Inode::changes_lost
+    kChangesLost = 32,   // FileLosses
     kSynced = 64,        // Inode::synced
     kOpening = 128,      // the masters may have got a request to open it
-    kDataLost = 256,     // Inode::data_lost
-    kFailsSync = 512,    // Inode::fails_sync
+    kDataLost = 256,     // FileLosses
+    kFailsSync = 512,    // FileLosses
     kClosed = 1024,      // Inode::close_report
-    kIncomplete = 2048,  // Inode::incomplete
+    kIncomplete = 2048,  // FileLosses
   };
   uint64_t inode = 0;
   uint64_t term = 0;  // of the lease

@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "common/runtime/task_group.h"
+#include "fs/client/sqlite_rules.h"
 #include "fs/client/write/chunk_opener.h"
 #include "fs/client/write/coded_chunks.h"
 #include "fs/client/write/committer.h"
@@ -32,7 +33,6 @@
 #include "fs/client/write/outside_changes.h"
 #include "fs/client/write/pending_attributes.h"
 #include "fs/client/write/sender.h"
-#include "fs/client/write/sqlite_log.h"
 #include "fs/client/write/unsent_writes.h"
 #include "fs/client/write/write_back.h"
 #include "fs/client/write/written_chunks.h"
@@ -95,7 +95,7 @@ class FileWriter {
   // For a program's fsync: what was written survives this mount. The commit may follow later (Committer::Kind).
   // `data_only`: fdatasync.
   Task<Result<void>> fsync(bool data_only);
-  // Makes everything durable, and reports it to the masters. Succeeds after an earlier loss: check error_count().
+  // Makes everything durable, and reports it to the masters. Succeeds after an earlier loss.
   Task<Result<void>> sync() { return committer_.sync(Committer::Kind::kAll); }
   // Like sync(), and seals all chunks (Committer). Succeeds without sealing if the file is written meanwhile.
   Task<Result<void>> seal() { return committer_.sync(Committer::Kind::kSeal); }

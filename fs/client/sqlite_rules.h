@@ -1,9 +1,7 @@
-// SqliteLog keeps SQLite from using a journal or a write-ahead log that has lost unsynced data. SQLite relies on
-// reading such data back, as a local page cache allows. It would take a shortened journal for a complete rollback, and
-// continue a log after its gap. So the file fails until the lost part is written again, or its last writer has closed
-// it.
+// The rules for SQLite, which a single EIO does not stop after a loss (docs/decisions/008-locks.md). In WAL mode it
+// locks one file and writes another, so no rule about handles covers it. Add no further rule for one program.
 //
-// Pure; event-loop thread only. Each FileWriter has one. It affects only files with SQLite's names.
+// Pure; event-loop thread only.
 #pragma once
 
 #include <algorithm>
@@ -11,9 +9,34 @@
 #include <string_view>
 
 #include "common/base/result.h"
+#include "common/locks/inode_locks.h"
 
 namespace cairn {
 
+inline constexpr uint64_t kSqliteWriterByte = 120;
+inline constexpr uint64_t kSqliteLastReaderByte = 127;
+inline constexpr uint64_t kSqlitePendingByte = 0x40000000;
+inline constexpr uint64_t kSqliteLastSharedByte = kSqlitePendingByte + 511;
+
+// Its holder changes the database itself, and rolls these changes back after any error.
+inline bool is_sqlite_exclusive(const FileLock& lock) {
+  return lock.start >= kSqlitePendingByte && lock.end == kSqliteLastSharedByte && lock.mode == LockMode::kExclusive;
+}
+
+// One of the locks that each transaction in WAL mode takes on DATABASE-shm. SQLite silently repeats such a call.
+inline bool is_sqlite_transaction(const FileLock& lock) {
+  return lock.start >= kSqliteWriterByte && lock.end <= kSqliteLastReaderByte;
+}
+
+// Its holder appends to the log without any further lock call.
+inline bool is_sqlite_writer(const FileLock& lock) {
+  return is_sqlite_transaction(lock) && lock.start == kSqliteWriterByte && lock.mode == LockMode::kExclusive;
+}
+
+// SqliteLog keeps SQLite from using a journal or a write-ahead log that has lost unsynced data. SQLite relies on
+// reading such data back, as a local page cache allows. It would take a shortened journal for a complete rollback, and
+// continue a log after its gap. So the file fails until the lost part is written again, or its last writer has closed
+// it. Each FileWriter has one. It affects only files with SQLite's names.
 class SqliteLog {
  public:
   enum class Kind : uint8_t { kNone, kJournal, kLog };
