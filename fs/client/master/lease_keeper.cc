@@ -38,6 +38,7 @@ LeaseKeeper::LeaseKeeper(World& world, MasterLink& master, Inodes& inodes, size_
       inodes_(inodes),
       leases_max_(std::max<size_t>(leases_max, 1)),
       late_max_(late_max),
+      recalls_taken_(world.clock().now()),
       news_(world.executor()),
       answers_there_(world.executor()),
       returns_there_(world.executor()),
@@ -314,7 +315,7 @@ void LeaseKeeper::received(TakeRecallsReply reply) {
       continue;
     }
     received_.add();
-    if (recall.inode) past_.note(recall.inode, {reply.term, recall.sequence}, now);
+    if (recall.inode) past_.note(recall.inode, {reply.term, recall.sequence}, now - suspended_for_);
     if (recall.kind == RecallKind::kGiveBack) {
       give_back_least_used(recall.count);
       worked_on(reply.term, recall);
@@ -340,12 +341,16 @@ void LeaseKeeper::received(TakeRecallsReply reply) {
 }
 
 void LeaseKeeper::given_back(InodeId inode, const LeaseNumberReply& number) {
-  past_.note(inode, {number.term, number.sequence}, world_.clock().now());
+  past_.note(inode, {number.term, number.sequence}, world_.clock().now() - suspended_for_);
 }
 
+// Time in which the session was suspended does not count: an operation can hold an old grant through a whole silence.
 void LeaseKeeper::forget_past() {
-  TimePoint old = world_.clock().now() - 2 * late_max_;
-  past_.forget_before(old);
+  const TimePoint now = world_.clock().now();
+  const TimePoint before = std::exchange(recalls_taken_, now);
+  if (master_.suspended()) suspended_for_ += now - before;
+  const TimePoint old = now - 2 * late_max_;
+  past_.forget_before(old - suspended_for_);
   while (!recalls_.empty() && recalls_.begin()->second.handled && recalls_.begin()->second.at < old)
     recalls_.erase(recalls_.begin());
 }

@@ -177,7 +177,9 @@ class LeaseKeeper {
   };
   std::deque<Watched> watched_;
 
-  PastRecalls past_;
+  PastRecalls past_;         // its clock is behind by suspended_for_
+  TimePoint recalls_taken_;  // when the masters last answered a request for recalls
+  Duration suspended_for_{};
   uint64_t term_ = 0;                     // of the last recall that was received
   uint64_t after_ = 0;                    // the number of that recall
   uint64_t queued_ = 0;                   // number of recalls queued so far

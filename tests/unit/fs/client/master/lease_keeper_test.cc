@@ -217,6 +217,17 @@ TEST_F(LeaseKeeperTest, ALateAnswerDoesNotBringBackWhatWasRecalled) {
   EXPECT_TRUE(keeper().granted(kA, lease(8)));
 }
 
+TEST_F(LeaseKeeperTest, ARecallIsRememberedThroughASilence) {
+  recall({.sequence = 7, .kind = RecallKind::kContent, .inode = kA});
+  client_node_->pause();
+  sim_.run_for(10min);
+  client_node_->resume();
+  sim_.run_for(10s);
+  EXPECT_FALSE(keeper().granted(kA, lease(6)));
+  sim_.run_for(3min);
+  EXPECT_EQ(keeper().last_recall(at(kA)), 0u) << "the memory is limited";
+}
+
 TEST_F(LeaseKeeperTest, AnAnswerThatALaterOneOvertookIsNotBelieved) {
   EXPECT_TRUE(keeper().granted(kA, lease(5)));
   EXPECT_FALSE(keeper().granted(kA, lease(4)));
