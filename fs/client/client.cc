@@ -29,7 +29,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       options(with_memory(std::move(options_in))),
       memory(*options.memory),
       effects(memory),
-      kernel_reset(world, memory, view, tasks),
+      kernel_reset(world, memory, inodes, view, tasks),
       master(world, options),
       leases(world, master, inodes, options.cache_entries, options.request_timeout),
       gate(world),
@@ -48,7 +48,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       for_readers(reader_dependencies()),
       journal(world, master, inodes),
       names(inodes, options.cache_entries),
-      view(inodes, names, leases, access_times, tasks),
+      view(world.executor(), inodes, names, leases, access_times, tasks),
       handles(memory),
       lost_files(world.clock(), inodes),
       snapshot_reads(world.clock(), options, master, handles),
@@ -176,6 +176,7 @@ void Client::connect_parts() {
   master.set_open_inodes([this] { return files.open_inodes(); });
   master.set_leases([this] { return held_leases(); }, [this](uint64_t term) { leases.told(term); });
   master.before_resuming([this] { return leases.catch_up(); });
+  master.on_time_withheld([this] { takeover.time_is_withheld(); });
   master.on_session_lost([this] {
     note_loss(Error(ErrorCode::kSessionEnded, "the session with the masters has ended"));
     return session_loss.run();

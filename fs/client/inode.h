@@ -111,8 +111,9 @@ struct Inode {
     bool counted_open = counted != Counted::kNo || close_on_its_way;
     bool busy =
         uses > 0 || changing > 0 || opening > 0 || in_journal || losses.any() || close_report != CloseReport::kNone;
-    return !leased && !recalls && edition == 0 && !file && !counted_open && !busy;
+    return !leased && !recalls && edition == 0 && !file && !counted_open && !busy && !has_old_pages();
   }
+  bool has_old_pages() const { return dropping_pages > 0 || pages_void; }
 
   // ---- extended attributes, symlink target and chunk, valid for the current cache generation
   void heard_xattrs(uint64_t change, std::vector<std::string> names);  // `change`: of the attributes they came with
@@ -166,6 +167,10 @@ struct Inode {
   uint64_t journaled = 0;     // position of the last change in the journal
   bool in_journal = false;    // some are not yet reported to the masters, so their attributes are outdated
   bool synced = false;        // by a program: later changes of its names are on disk when they return
+
+  // ---- pages in the kernel that no recall has dropped, although the file has changed (View::drop_old_pages())
+  uint32_t dropping_pages = 0;  // number of drops under way
+  bool pages_void = false;      // their recall was answered before this process could reach the kernel
 
   // ---- losses (Inodes)
   FileLosses losses;

@@ -1,5 +1,6 @@
 #include "fs/client/kernel_reset.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace cairn {
@@ -43,8 +44,28 @@ void KernelReset::forget_when_served() {
   memory_.put(record_, KeptForgetting{});
 }
 
+void KernelReset::forget_when_served(Inode& file) {
+  if (!std::exchange(file.pages_void, true)) void_files_.push_back(file.id());
+  if (!void_record_) memory_.put(void_record_, KeptForgetting{});
+}
+
+// Open files come first: programs read their pages without a request.
+Task<void> KernelReset::drop_void_pages() {
+  std::vector<InodeId> files = std::exchange(void_files_, {});
+  std::ranges::partition(files, [this](InodeId id) { return inodes_.get(id).has_handles(); });
+  const auto is_void = [this](InodeId id) { return inodes_.get(id).pages_void && !tasks_.stop_requested(); };
+  for (const InodeId id : files)
+    co_await view_.wait_for_old_pages(id);
+  for (const InodeId id : files) {
+    while (is_void(id))
+      co_await view_.wait_for_old_pages(id);
+  }
+  if (!tasks_.stop_requested()) void_record_.erase();
+}
+
 void KernelReset::kernel_is_served() {
   served_ = true;
+  if (!void_files_.empty()) tasks_.spawn(drop_void_pages());
   if (std::exchange(deferred_, false)) tasks_.spawn(forget_in_kernel(std::make_shared<bool>(false)));
 }
 

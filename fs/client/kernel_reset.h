@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
@@ -17,8 +18,8 @@ namespace cairn {
 
 class KernelReset {
  public:
-  KernelReset(World& world, StateMemory& memory, View& view, TaskGroup& tasks)
-      : world_(world), memory_(memory), view_(view), tasks_(tasks), kernel_forgot_(world.executor()) {}
+  KernelReset(World& world, StateMemory& memory, Inodes& inodes, View& view, TaskGroup& tasks)
+      : world_(world), memory_(memory), inodes_(inodes), view_(view), tasks_(tasks), kernel_forgot_(world.executor()) {}
 
   // Writes the record. Call it before anything that may commit the StateMemory, and then call run().
   void prepare();
@@ -31,19 +32,25 @@ class KernelReset {
   void restore();
   // Invalidates all of them then.
   void forget_when_served();
+  // Drops one file's pages then. Until that is complete, Inode::pages_void is set.
+  void forget_when_served(Inode& file);
   void kernel_is_served();
 
  private:
   Task<void> forget_in_kernel(std::shared_ptr<bool> done);
+  Task<void> drop_void_pages();
 
   World& world_;
   StateMemory& memory_;
+  Inodes& inodes_;
   View& view_;
   TaskGroup& tasks_;
   uint32_t forgetting_ = 0;  // number of ended sessions whose pages the kernel is still dropping
   bool served_ = true;
   bool deferred_ = false;  // forget_when_served()
   Record record_;          // KeptForgetting
+  std::vector<InodeId> void_files_;
+  Record void_record_;  // KeptForgetting: the next process does not know these files, and drops everything
   Condition kernel_forgot_;
 };
 

@@ -70,7 +70,7 @@ Task<void> RecallHandler::report_commits(InodeId inode) {
 }
 
 Task<void> RecallHandler::handle(Recall recall) {
-  co_await parts_.takeover.wait_for_kernel();
+  const bool is_early = co_await parts_.takeover.wait_to_answer(recall);
   if (recall.kind == RecallKind::kLocksBroken) {
     co_await parts_.locks.broken(recall.inode);
     co_return;
@@ -97,7 +97,7 @@ Task<void> RecallHandler::handle(Recall recall) {
     if (inode.writer()) co_await inode.writer()->give_up_lease(goes);
     if (goes) inode.file->pages_given = false;  // set again by the next read
   }
-  if (parts_.view.kernel()) co_await forget_in_kernel(*parts_.view.kernel(), recall, goes);
+  if (parts_.view.kernel() && !is_early) co_await forget_in_kernel(*parts_.view.kernel(), recall, goes);
   do {
     if (goes) co_await write_stored(inode);
     co_await report_commits(inode.id());

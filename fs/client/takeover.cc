@@ -183,6 +183,34 @@ Task<void> Takeover::wait_for_kernel() {
     co_await kernel_served_.wait();
 }
 
+// A lapsed session gets no time until it has answered, and this process reaches the kernel only after it has time.
+// An early answer is safe, because all of the kernel's timeouts have expired. Only its pages remain.
+Task<bool> Takeover::wait_to_answer(Recall recall) {
+  while (waits_for_kernel_ && !may_answer_early(recall))
+    co_await kernel_served_.wait();
+  if (!waits_for_kernel_) co_return false;
+  Inode& inode = parts_.inodes.get(recall.inode);
+  const bool has_pages = recall.kind == RecallKind::kContent && inode.attributes.type != FileType::kDirectory;
+  if (has_pages) parts_.kernel_reset.forget_when_served(inode);
+  co_return true;
+}
+
+// Changes and locks of the previous process must reach the masters before the answer, which needs time.
+bool Takeover::may_answer_early(const Recall& recall) const {
+  const RecallKind kind = recall.kind;
+  const bool is_shared = kind == RecallKind::kName || kind == RecallKind::kAttributes || kind == RecallKind::kContent;
+  if (!is_shared || !time_withheld_ || !parts_.master.suspended()) return false;
+  const Inode& inode = parts_.inodes.get(recall.inode);
+  const bool has_changes =
+      has_writes(recall.inode) || inode.in_journal || (inode.writer() && inode.writer()->uncommitted());
+  return inode.lease.tenure == 0 && !has_changes;
+}
+
+void Takeover::time_is_withheld() {
+  time_withheld_ = true;
+  kernel_served_.notify_all();
+}
+
 void Takeover::kernel_is_served() {
   waits_for_kernel_ = false;
   kernel_served_.notify_all();

@@ -58,11 +58,16 @@ class Takeover {
 
   // Recalls must wait for this after restore(): until then, nothing can invalidate the kernel's caches.
   Task<void> wait_for_kernel();
+  // The same for a recall, except while the masters withhold time until it is answered.
+  // Returns true in that case: the handler must then leave the kernel alone, whose requests may be waiting for time.
+  Task<bool> wait_to_answer(Recall recall);
+  void time_is_withheld();
   void kernel_is_served();
 
  private:
   void restore_inodes();
   void restore_writes();
+  bool may_answer_early(const Recall& recall) const;
   Task<Result<void>> complete(TimePoint deadline);
   Task<Result<void>> learn_outcome(KeptChange change, TimePoint deadline);
   Task<Result<void>> resume_writes(TimePoint deadline);
@@ -72,7 +77,8 @@ class Takeover {
   std::map<InodeId, InheritedWrites> writes_;
   std::deque<Using> written_;  // their leases must not be returned
   bool waits_for_kernel_ = false;
-  Condition kernel_served_;
+  bool time_withheld_ = false;
+  Condition kernel_served_;  // also notified by time_is_withheld()
 };
 
 }  // namespace cairn

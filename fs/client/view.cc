@@ -5,8 +5,36 @@
 
 namespace cairn {
 
+namespace {
+// The kernel holds back dirty pages during a truncation, which may be the call that waits for the drop.
+constexpr Duration kOldPagesWait = std::chrono::seconds(1);
+}  // namespace
+
 void View::forget_pages(InodeId inode) {
   if (kernel_) tasks_.spawn(kernel_->forget_pages(inode));
+}
+
+void View::drop_old_pages(Inode& inode) {
+  ++inode.dropping_pages;
+  tasks_.spawn(drop_pages(inode));
+}
+
+Task<void> View::drop_pages(Inode& inode) {
+  if (kernel_ != nullptr) co_await kernel_->forget_pages(inode.id());
+  --inode.dropping_pages;
+  inode.pages_void = false;
+  inodes_.let_go(inode);
+  pages_dropped_.notify_all();
+}
+
+Task<void> View::wait_for_old_pages(InodeId id) {
+  Inode* inode = inodes_.find(id);
+  if (inode == nullptr || !inode->has_old_pages() || tasks_.stop_requested()) co_return;
+  const Using use(*inode);
+  if (inode->dropping_pages == 0) drop_old_pages(*inode);
+  const TimePoint until = tasks_.clock().now() + kOldPagesWait;
+  for (Result<void> in_time; in_time && inode->has_old_pages();)
+    in_time = co_await pages_dropped_.wait_until(tasks_.clock(), until);
 }
 
 // ---------------------------------------------------------------- processing the masters' answers
@@ -34,12 +62,18 @@ bool View::learn(const Attributes& attributes, bool ours, bool committed) {
   if (attributes.data_change == file.pages_of) return false;
   file.pages_of = attributes.data_change;
   if (file.reader && !committed) file.reader->forget_layout();
-  return !ours && file.pages_given;
+  if (ours) return false;
+  if (kernel_ == nullptr || !leases_.may_be_void(*inode)) return file.pages_given;
+  drop_old_pages(*inode);  // also if the file was never read: the kernel keeps the pages that programs have written
+  return false;
 }
 
 Task<void> View::learn_and_forget_pages(Attributes attributes) {
   bool moved = learn(attributes, false);
-  if (moved && kernel_) co_await kernel_->forget_pages(attributes.inode);
+  if (kernel_ == nullptr) co_return;
+  if (moved) co_await kernel_->forget_pages(attributes.inode);
+  const Inode* inode = inodes_.find(attributes.inode);
+  if (inode != nullptr && inode->has_old_pages()) co_await wait_for_old_pages(attributes.inode);
 }
 
 void View::writer_heard(const Attributes& attributes, const Lease& lease, bool ours) {
@@ -79,6 +113,7 @@ void View::forget(InodeId inode) {
 const Attributes* View::known(InodeId id) {
   Inode* inode = inodes_.find(id);
   if (!inode || inode->edition == 0 || inode->changing > 0 || !leases_.usable(*inode)) return nullptr;
+  if (inode->has_old_pages()) return nullptr;
   leases_.used(*inode);
   return &inode->attributes;
 }

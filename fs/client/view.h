@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 #include "fs/client/access_times.h"
 #include "fs/client/file_system.h"
@@ -17,13 +18,22 @@ namespace cairn {
 
 class View {
  public:
-  View(Inodes& inodes, Names& names, LeaseKeeper& leases, AccessTimes& access_times, TaskGroup& tasks)
-      : inodes_(inodes), names_(names), leases_(leases), access_times_(access_times), tasks_(tasks) {}
+  View(Executor& executor, Inodes& inodes, Names& names, LeaseKeeper& leases, AccessTimes& access_times,
+       TaskGroup& tasks)
+      : inodes_(inodes),
+        names_(names),
+        leases_(leases),
+        access_times_(access_times),
+        tasks_(tasks),
+        pages_dropped_(executor) {}
 
   // Null: a command, without kernel caches.
   void set_kernel(KernelCaches* kernel) { kernel_ = kernel; }
   KernelCaches* kernel() const { return kernel_; }
   void forget_pages(InodeId inode);  // in the kernel, without waiting
+  // Begins to drop pages that are outdated although no recall is under way. Answers about the file wait for that.
+  void drop_old_pages(Inode& inode);
+  Task<void> wait_for_old_pages(InodeId inode);
 
   // ---- processing the masters' answers
   // Updates an inode's attributes. Returns whether they came with a lease, so that they are cached.
@@ -32,6 +42,7 @@ class View {
   // kernel's pages are outdated. `ours`: this mount has changed the file. `committed`: by a commit, after which readers
   // get the chunks from the writer.
   bool learn(const Attributes& attributes, bool ours, bool committed = false);
+  // Call before the kernel gets attributes from an answer.
   Task<void> learn_and_forget_pages(Attributes attributes);
   // Processes the answer to a commit or to a request for the exclusive lease (WriterShared::learned).
   void writer_heard(const Attributes& attributes, const Lease& lease, bool ours);
@@ -58,11 +69,14 @@ class View {
   void note_read(const Attributes& seen, bool from_kernel);
 
  private:
+  Task<void> drop_pages(Inode& inode);
+
   Inodes& inodes_;
   Names& names_;
   LeaseKeeper& leases_;
   AccessTimes& access_times_;
   TaskGroup& tasks_;
+  Condition pages_dropped_;
   KernelCaches* kernel_ = nullptr;
 };
 

@@ -61,6 +61,10 @@ class LeaseKeeper {
   }
   // A recall is being handled, and reads continue as if the lease were held: the recall may be waiting for them.
   bool reads_as_before(const Inode& inode) const;
+  // Whether other mounts may have changed the inode without a recall so far, because the session may have lapsed.
+  bool may_be_void(const Inode& inode) const {
+    return inode.lease.stage != Stage::kNone && inode.lease.tenure == 0 && master_.suspended();
+  }
   // The current recall takes the lease away. Dirty pages of mappings are now written even without the exclusive lease:
   // the kernel drops its pages, and the recall is answered, only after that.
   bool going(const Inode& inode) const { return inode.recalls && inode.recalls->going; }

@@ -482,6 +482,7 @@ Task<Result<RatesReply>> MasterLink::rates_of(std::vector<InodeId> inodes) {
 Task<void> MasterLink::renewed(TimePoint asked, uint32_t duration_ms) {
   SessionId renewed = session_;
   Duration time = std::chrono::milliseconds(duration_ms);
+  if (time <= 1ms && time_withheld_) time_withheld_();
   if (suspended() && before_resuming_) {
     bool known = co_await before_resuming_();
     if (!known || session_ != renewed) co_return;

@@ -164,6 +164,9 @@ class MasterLink final : public ChunkMaster {
   // `callback` runs after a suspension, when a renewal has succeeded. It must fetch all recalls that were missed.
   // False: it could not, and the session stays suspended.
   void before_resuming(std::function<Task<bool>()> callback) { before_resuming_ = std::move(callback); }
+  // `callback` runs when a renewal grants no time. Then all earlier time is over, and the masters wait for the answers
+  // to recalls: the session has lapsed, or is about to end.
+  void on_time_withheld(std::function<void()> callback) { time_withheld_ = std::move(callback); }
 
   SessionId session() const { return session_; }
   ClusterId cluster() const { return cluster_; }
@@ -281,6 +284,7 @@ class MasterLink final : public ChunkMaster {
   std::function<Origin(const MetaOp&, RequestId)> origins_;
   std::function<std::vector<SnapshotRead>()> snapshot_reads_;
   std::function<Task<bool>()> before_resuming_;
+  std::function<void()> time_withheld_;
   std::function<Task<void>()> session_lost_;
   std::weak_ptr<ActivitySource> activity_;
   std::weak_ptr<RateListener> rate_listener_;

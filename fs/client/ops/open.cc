@@ -9,6 +9,9 @@ Task<Result<void>> open_at_master(Client& client, InodeId id, OpenFlagsFs flags)
   auto reply = co_await client.master.ask(OpenRequest{.inode = id, .write = flags.write});
   if (!reply) co_return reply.error();
   client.view.hear(reply->attributes, reply->lease);
+  // Of a file that only a previous process has opened, the content in the kernel's pages is unknown.
+  if (Inode& inode = client.inodes.get(id); !inode.file && client.leases.may_be_void(inode))
+    client.view.drop_old_pages(inode);
   client.files.counted(client.inodes.open_file(reply->attributes));
   co_await client.view.learn_and_forget_pages(reply->attributes);
   co_return Result<void>();

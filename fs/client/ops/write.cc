@@ -89,6 +89,13 @@ Error pages_lost(Client& client, InodeId inode, uint64_t offset, Error error) {
   return error;
 }
 
+// Fails for dirty pages whose lease has ended without dropping them. Other mounts may have written there since.
+Result<void> check_pages(Client& client, const Inode& inode, uint64_t offset) {
+  if (client.kernel_reset.pending()) return pages_lost(client, inode.id(), offset, session_ended(ErrorCode::kIo));
+  if (!inode.pages_void) return {};
+  return pages_lost(client, inode.id(), offset, {ErrorCode::kIo, "the lease has ended while this mount was silent"});
+}
+
 // The kernel lets root keep the set-id bits in a write, but an export that maps users grants no such right.
 Task<Result<void>> clear_set_id_of_guest(Client& client, Inode& inode) {
   Attributes cleared = inode.attributes;
@@ -145,8 +152,7 @@ Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buf
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
-  // The pages may be from a session that has ended. Others may have written them since.
-  if (client.kernel_reset.pending()) co_return pages_lost(client, inode.id(), offset, session_ended(ErrorCode::kIo));
+  if (const Result<void> current = check_pages(client, inode, offset); !current) co_return current;
   Using use(inode);
   if (FileWriter& writer = client.files.writer(inode); writer.must_decode(offset, data.size())) {
     const Result<void> decoded = co_await writer.decode_for_pages(offset, data.size());
@@ -159,7 +165,7 @@ Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buf
   if (!client.handles.find(id)) co_return Error(ErrorCode::kBadHandle);
   const ChangeGate::Inside inside(client.gate);
   // The session may have ended during the waits.
-  if (client.kernel_reset.pending()) co_return pages_lost(client, inode.id(), offset, session_ended(ErrorCode::kIo));
+  if (const Result<void> current = check_pages(client, inode, offset); !current) co_return current;
   Result<void> written = co_await client.files.writer(inode).write_pages(offset, std::move(data));
   co_return written;  // the kernel reports errors to programs that sync
 }
