@@ -191,7 +191,7 @@ void Client::connect_parts() {
   leases.set_inodes_in([this](InodeId directory) { return inodes_in(names, directory); });
   locks.set_want_lease([this](InodeId inode) { tasks.spawn(ops::take_lease_for_locks(*this, inode)); });
   inodes.on_loss(std::bind_front(&LostFiles::add, &lost_files));
-  locks.on_lost(std::bind_front(&Handles::locks_lost, &handles));
+  locks.on_lost([this](const auto& lost, const auto& ids) { handles.locks_lost(lost, ids, master.sessions_lapse()); });
 }
 
 Task<Result<void>> Client::start() {

@@ -5,13 +5,13 @@
 namespace cairn {
 
 namespace {
-// What a call's error counts as. The call fails until all its reasons are reported.
+// The losses that a call's error reports.
 enum class LossReport : uint8_t { kNothing, kLocks, kEverything };
 
 struct LossRule {
   bool fails_for_locks = false;  // that were lost, until that is reported
   bool fails_for_data = false;   // likewise
-  bool needs_lock = false;
+  bool needs_lock = false;       // it also fails afterwards, until the handle locks or unlocks
   LossReport reports = LossReport::kNothing;
 };
 
@@ -19,15 +19,17 @@ LossRule loss_rule_of(FileLosses::Call call) {
   using enum FileLosses::Call;
   switch (call) {
     case kWrite:
-    case kFsync:
       return {.fails_for_locks = true, .fails_for_data = true, .needs_lock = true, .reports = LossReport::kEverything};
+    case kFsync:
+      return {.fails_for_locks = true, .fails_for_data = true, .reports = LossReport::kEverything};
     case kClose:      // a child process closes inherited descriptors without looking at the result
+      return {.fails_for_locks = true, .fails_for_data = true};
     case kOverwrite:  // programs ignore the error, or fall back to writing
       return {.fails_for_locks = true, .fails_for_data = true, .needs_lock = true};
     case kTruncate:
       return {.fails_for_locks = true, .needs_lock = true, .reports = LossReport::kLocks};
     case kAllocate:
-      return {};
+      return {.needs_lock = true};
     case kLock:  // a program that only takes its lock again must not get a successful fsync
       return {.fails_for_locks = true, .reports = LossReport::kLocks};
     // SQLite must reopen its database. It never retakes the locks that keep other processes from deleting its log.
@@ -100,8 +102,8 @@ void FileLosses::Handle::lose_locks(bool stops) {
 }
 
 // A loss that is not reported yet came during the call, and may include the new lock.
-void FileLosses::Handle::lock_set() {
-  needs_lock_ = needs_lock_ && locks_lost_;
+void FileLosses::Handle::lock_set(bool unlocked) {
+  if (unlocked || !locks_lost_) needs_lock_ = false;
 }
 
 Result<void> FileLosses::Handle::check(Call call) const {

@@ -73,7 +73,8 @@ class FileLosses::Handle {
   void lose_data();
   // `stops`: the handle cannot change the file until lock_set().
   void lose_locks(bool stops);
-  void lock_set();
+  // A lock or unlock has succeeded. Either shows that the program no longer relies on its lost locks.
+  void lock_set(bool unlocked);
   // Earlier errors do not cover the losses of this session.
   void session_ended() { knows_lost_changes_ = false; }
   // See FileSystem::write_may_continue().

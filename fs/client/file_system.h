@@ -355,7 +355,8 @@ class FileSystem {
   // ---- locks, valid on all mounts (docs/decisions/008-locks.md). `lock.session` is ignored.
   // Sets or releases a lock on a range. On a conflict, fails with kAgain if `wait` is null. Otherwise it waits until
   // the lock is free, until `wait` is cancelled (kInterrupted; nothing has changed then), or fails with kDeadlock if
-  // the lock's owner waits for this one. A handle whose locks were lost gets kIo once.
+  // the lock's owner waits for this one. A handle whose locks were lost gets kIo once, and cannot change the file until
+  // this call succeeds.
   virtual Task<Result<void>> set_lock(HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait) = 0;
   // Returns the conflicting lock, if any. Its pid is 0 if the owner is on another machine.
   virtual Task<Result<std::optional<FileLock>>> test_lock(HandleId handle, FileLock lock) = 0;

@@ -98,8 +98,8 @@ Result<void> Handles::end_fsync(Id id, bool data_lost) {
   return result;
 }
 
-void Handles::lock_set(Id id) {
-  update(find(id), [](FileLosses::Handle& losses) { losses.lock_set(); });
+void Handles::lock_set(Id id, bool unlocked) {
+  update(find(id), [unlocked](FileLosses::Handle& losses) { losses.lock_set(unlocked); });
 }
 
 bool Handles::may_change(Id id, FileLosses::Call call, const FileSystem::StillWanted& wanted, Result<void>& why_not) {
@@ -114,8 +114,8 @@ void Handles::session_lost() {
     handle.losses.session_ended();
 }
 
-void Handles::locks_lost(const std::vector<FileLock>& locks, const std::set<Id>& handles) {
-  const bool stops = std::ranges::any_of(locks, is_sqlite_exclusive);
+void Handles::locks_lost(const std::vector<FileLock>& locks, const std::set<Id>& handles, bool sessions_lapse) {
+  const bool stops = sessions_lapse || std::ranges::any_of(locks, is_sqlite_exclusive);
   for (const Id id : handles) {
     Handle* handle = find(id);
     update(handle, [stops](FileLosses::Handle& losses) { losses.lose_locks(stops); });

@@ -42,14 +42,16 @@ class Handles {
   void write_returns(Id id, const Error& error);
   void write_may_continue(Id id, bool may_continue);
   Result<void> end_fsync(Id id, bool data_lost);
-  void lock_set(Id id);
+  void lock_set(Id id, bool unlocked);
   // Whether a change may still be made after its waits, in which the handle may have lost its locks. If not, `why_not`
   // becomes the error.
   bool may_change(Id id, FileLosses::Call call, const FileSystem::StillWanted& wanted, Result<void>& why_not);
 
   // ---- events
   void session_lost();
-  void locks_lost(const std::vector<FileLock>& locks, const std::set<Id>& handles);  // of one file
+  // The locks belong to one file. `sessions_lapse`: the handles cannot change it until their next lock call. Otherwise
+  // every short silence would stop programs that lock only once.
+  void locks_lost(const std::vector<FileLock>& locks, const std::set<Id>& handles, bool sessions_lapse);
   void write_failed(InodeId inode, const Error& error);
   // Data that the previous process had accepted for the inode is lost.
   void writes_lost(InodeId inode);

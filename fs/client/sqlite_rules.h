@@ -18,7 +18,8 @@ inline constexpr uint64_t kSqliteLastReaderByte = 127;
 inline constexpr uint64_t kSqlitePendingByte = 0x40000000;
 inline constexpr uint64_t kSqliteLastSharedByte = kSqlitePendingByte + 511;
 
-// Its holder changes the database itself, and rolls these changes back after any error.
+// Its holder changes the database itself, and rolls these changes back after any error. So it must be stopped even
+// while sessions do not lapse.
 inline bool is_sqlite_exclusive(const FileLock& lock) {
   return lock.start >= kSqlitePendingByte && lock.end == kSqliteLastSharedByte && lock.mode == LockMode::kExclusive;
 }

@@ -26,12 +26,19 @@ constexpr size_t kCallsAfterLoss = 9;
 using LossTable = std::vector<std::pair<Lost, std::string>>;
 
 // clang-format off
+const LossTable kLossesWithLapses = {
+    //                          write fsync close trunc alloc punch clone lock  unlock
+    {Lost::kNothing,            "....  ....  ....  ....  ....  ....  ....  ....  ...."},
+    {Lost::kLock,               "EEE.  E.E.  EEE.  EEE.  EEE.  EEE.  EEE.  E...  ..E."},
+    {Lost::kBrokenLock,         "EEE.  E.E.  EEE.  EEE.  EEE.  EEE.  EEE.  E...  ..E."},
+    {Lost::kData,               "E...  E...  EEE.  ..E.  ..E.  EEE.  EEE.  ..E.  ..E."},
+    {Lost::kLockAndData,        "EEE.  E.E.  EEE.  EEE.  EEE.  EEE.  EEE.  E.E.  ..E."}};
 const LossTable kLossesWithoutLapses = {
     //                          write fsync close trunc alloc punch clone lock  unlock
     {Lost::kNothing,            "....  ....  ....  ....  ....  ....  ....  ....  ...."},
     {Lost::kLock,               "E...  E...  EEE.  E...  ..E.  EEE.  EEE.  E...  ..E."},
     {Lost::kBrokenLock,         "E...  E...  EEE.  E...  ..E.  EEE.  EEE.  E...  ..E."},
-    {Lost::kSqliteLock,         "EEEE  EEEE  EEEE  EEEE  ..EE  EEEE  EEEE  E...  ..EE"},
+    {Lost::kSqliteLock,         "EEE.  E.E.  EEE.  EEE.  EEE.  EEE.  EEE.  E...  ..E."},
     {Lost::kData,               "E...  E...  EEE.  ..E.  ..E.  EEE.  EEE.  ..E.  ..E."},
     {Lost::kLockAndData,        "E...  E...  EEE.  E.E.  ..E.  EEE.  EEE.  E.E.  ..E."},
     {Lost::kDataOfClosedHandle, "...E  E...  ...E  ...E  ...E  ...E  ...E  ...E  ...E"},
@@ -192,6 +199,11 @@ class EveryLoss : public testing::TestWithParam<bool> {
   OpenFile source_;  // of clones
   int files_ = 0;
 };
+
+TEST_P(EveryLoss, OfALockStopsChangesUntilTheNextLockCall) {
+  start(true);
+  expect_results(kLossesWithLapses);
+}
 
 TEST_P(EveryLoss, IsReportedOnceIfSessionsDoNotLapse) {
   start(false);

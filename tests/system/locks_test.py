@@ -417,8 +417,10 @@ def breaking_tells_the_holder(cluster):
         assert two.answer() == "ok"
         assert [one.ask("set", "f", "r", 123, 1) for _ in range(2)] == ["EIO"] * 2, "SQLite repeats this call, and must not go on"
         assert one.ask("write", "f", "late") == "EIO", "the loss is reported"
-        assert one.ask("write", "f", "x") == "ok", "once"
-        assert one.ask("set", "f", "r", 0, 1) == "EAGAIN"
+        assert one.ask("set", "f", "r", 0, 1) == "EAGAIN", "once"
+        assert one.ask("write", "f", "late") == "EIO", "it has no lock"
+        assert one.ask("set", "f", "w", 20, 1) == "ok"
+        assert one.ask("write", "f", "x") == "ok"
         assert run([CAIRN, "lock", "ls", os.path.join(pair.mounts[0], "missing")], check=False).returncode == 1
 
 

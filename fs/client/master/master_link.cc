@@ -157,6 +157,7 @@ Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
       term_ = reply->term;
       hear_who(reply->takes_journals, reply->acts_as);
       has_cold_data_ = reply->has_cold_data;
+      sessions_lapse_ = reply->lapses;
       hear_of_rates(reply->has_rate_limits);
       first_rules_ = reply->rules;
       session_time_ = std::chrono::milliseconds(reply->duration_ms);
@@ -421,6 +422,7 @@ Task<void> MasterLink::renew_once() {
     clock_.answered(asked, world_.clock().now(), reply->now);
     hear_who(reply->takes_journals, reply->acts_as);
     has_cold_data_ = reply->has_cold_data;
+    sessions_lapse_ = reply->lapses;
     hear_of_rates(reply->has_rate_limits);
     if (const auto activity = activity_.lock(); activity && reply->watched) activity->watched();
     // A new leader must learn what this mount holds before anyone may change it. If yet another one takes over before

@@ -91,6 +91,8 @@ class MasterLink final : public ChunkMaster {
   bool knows_actor() const { return takes_journals_; }
   // Whether any chunk of the cluster has a cold goal or is coded, as of the last renewal.
   bool has_cold_data() const { return has_cold_data_; }
+  // Whether a silent session keeps its locks until something needs them, as of the last renewal.
+  bool sessions_lapse() const { return sessions_lapse_; }
   // How the masters map this mount's users; null: they do not.
   const Actor* actor() const { return actor_ ? &*actor_ : nullptr; }
 
@@ -256,6 +258,7 @@ class MasterLink final : public ChunkMaster {
   OwnChanges* own_changes_ = nullptr;
   bool takes_journals_ = false;
   bool has_cold_data_ = false;
+  bool sessions_lapse_ = false;
   bool has_rate_limits_ = false;
   std::optional<Actor> actor_;
   TreeRules first_rules_;

@@ -73,7 +73,8 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
     if (!unseen) co_return unseen;
   }
   if (done && remaining > 0 && change != FileSystem::RangeChange::kPunch)
-    done = co_await client.charges.change_content(inode, end, wanted, allocate);
+    done = co_await client.charges.change_content(inode, end, allowed, allocate);
+  if (!unseen) co_return unseen;
   if (offset + length > client.view.seen(inode.attributes).size) co_await client.charges.report_reservation(inode);
   co_return done ? Result<void>() : done.error();
 }

@@ -10,10 +10,11 @@ Task<Result<void>> set_lock(Client& client, HandleId id, FileLock lock, std::sha
     if (!handle) co_return Error(ErrorCode::kBadHandle);
     if (wait && wait->given_up()) co_return Error(ErrorCode::kInterrupted);  // the next call must report a loss
     const auto call = is_sqlite_transaction(lock) ? FileLosses::Call::kSqliteLock : FileLosses::Call::kLock;
-    const Result<void> unseen = lock.mode == LockMode::kUnlock ? Result<void>() : client.handles.report(id, call);
+    const bool unlocks = lock.mode == LockMode::kUnlock;
+    const Result<void> unseen = unlocks ? Result<void>() : client.handles.report(id, call);
     if (!unseen) co_return unseen;
     Result<void> set = co_await client.locks.set(handle->inode.id(), id, lock, wait);
-    if (set && lock.mode != LockMode::kUnlock) client.handles.lock_set(id);
+    if (set) client.handles.lock_set(id, unlocks);
     // If the program has lost no locks with the session, it gets the lock in the new one.
     if (!set.failed_with(ErrorCode::kSessionEnded)) co_return set;
   }

@@ -22,8 +22,9 @@ SetAttributesOp op_of(InodeId inode, const FileSystem::Changes& changes) {
 }
 
 // False: nothing has changed, and the masters must set the size.
-Task<Result<bool>> extend_locally(Client& client, Inode& inode, SetAttributesOp op) {
+Task<Result<bool>> extend_locally(Client& client, Inode& inode, HandleId handle, SetAttributesOp op) {
   auto possible = [&] {
+    if (!client.handles.check(handle, FileLosses::Call::kTruncate)) return false;  // lost during the wait
     return client.gate.is_open() && !client.escrow.any_limits() && may_extend_locally(client, op);
   };
   if (!possible()) co_return false;
@@ -92,7 +93,7 @@ Task<Result<AttributesView>> set_size(Client& client, Inode& inode, FileSystem::
   const auto check_locks = [&] { return is_new ? report_locks() : Result<void>(); };
   if (const Result<void> locked = check_locks(); !locked) co_return locked.error();
   Result<bool> extended = false;
-  if (is_new) extended = co_await extend_locally(client, inode, op_of(inode.id(), changes));
+  if (is_new) extended = co_await extend_locally(client, inode, changes.handle, op_of(inode.id(), changes));
   if (!extended) co_return extended.error();
   if (*extended) co_return AttributesView{.attributes = client.view.seen(inode.attributes)};
   const Result<Semaphore::Permit> no_writes = co_await finish_writes(client, inode);

@@ -118,8 +118,8 @@ bool needs_touch(Client& client, Inode& inode) {
 Task<Result<Attributes>> prepare_write(Client& client, HandleId id, StillWanted wanted) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
-  Result<void> unseen;
-  if (!wanted || wanted()) unseen = client.handles.report(id, FileLosses::Call::kWrite);
+  const Result<void> unseen = !wanted || wanted() ? client.handles.report(id, FileLosses::Call::kWrite)
+                                                  : client.handles.check(id, FileLosses::Call::kAllocate);
   if (!unseen) co_return unseen.error();
   Inode& inode = handle->inode;
   Using use(inode);
