@@ -27,6 +27,7 @@ cairn_library(random_workload
     kernel_run.cc
     kernel_stores.cc
     lock_history.cc
+    loss_witness.cc
     lost_names.cc
     server_image.cc
     submount_user.cc

@@ -59,6 +59,7 @@ KernelRun::CallPtr KernelRun::begin_content(const Worker& worker, const FilePtr&
   const CallPtr call = begin(worker.mount, fmt::format("{} inode {} {}+{}{}", what, history->inode, cells.offset(),
                                                        cells.bytes(), SimKernel::is_direct(file) ? " direct" : ""));
   through(call, file);
+  call->changes_through = call->file;
   begin_store(call, history, {.way = way, .mount = worker.mount, .first = cells.first, .count = cells.count});
   return call;
 }
@@ -171,7 +172,7 @@ Task<void> KernelRun::do_truncate(Worker& worker) {
   const std::string what = opens ? "open with O_TRUNC" : by_handle ? "ftruncate" : "truncate";
   ++result_.counts[history->stores.empty() ? "truncations" : "truncations during other changes"];
   const CallPtr call = begin_content(worker, file, what, cells, Way::kDirect);
-  if (!by_handle) call->file = 0;
+  if (!by_handle) call->file = call->changes_through = 0;
   call->after.push_back([history, one = history->truncating.insert(worker.mount)] { history->truncating.erase(one); });
   change(call, history->size, cells.offset());
   for (uint64_t cell = cells.first; cell < cells.end(); ++cell)

@@ -21,6 +21,7 @@ constexpr size_t kLockedMax = 4;  // per worker
 constexpr Duration kFree = 5s, kCircle = 5s;
 constexpr Duration kFreeWithFaults = 40s, kCircleWithFaults = 40s;
 constexpr Duration kLetGoWithin = 2s;  // after a signal
+constexpr Duration kWitnessedSilenceMin = 11s;  // a shorter one hardly ever ends a session
 
 std::string text_of(const SimKernel::Lock& lock) {
   std::string text = lock.kind == Kind::kFlock ? "flock" : (lock.kind == Kind::kProcess ? "lock" : "open file lock");
@@ -158,6 +159,28 @@ void KernelRun::forget_locked(Worker& worker, const FilePtr& file) {
     bool of_process = one.lock.kind == Kind::kProcess && SimKernel::inode_of(one.file) == SimKernel::inode_of(file);
     return one.file == file || of_process;
   });
+}
+
+// Call just before a silence. Returns false if the mount has no process now, so that the silence cannot begin.
+bool KernelRun::start_witness(size_t mount, Duration silence) {
+  const auto works = [](const Worker& worker) { return worker.left > 0; };
+  if (silence < kWitnessedSilenceMin || !witness_.expired() || std::ranges::none_of(workers_, works)) return true;
+  const auto count = [this](const std::string& event) {
+    tell("witness: " + event);
+    ++result_.counts[event];
+  };
+  witness_ = LossWitness::start({.simulator = cluster_.simulator(),
+                                 .holder = cluster_.kernel_node(mount),
+                                 .rival = cluster_.kernel_node((mount + 1) % cluster_.mounts()),
+                                 .seed = static_cast<uint64_t>(silence.count()),
+                                 .sessions_lapse = !options_.unfinalized,
+                                 .silence = silence,
+                                 .replace_process = [this, mount] { mounted_[mount].must_die = true; },
+                                 .count = count,
+                                 .fail = [this](const std::string& reason) { fail(reason); }});
+  const auto is_ready = [this] { return witness_.expired() || witness_.lock()->is_ready(); };
+  cluster_.simulator().run_until(is_ready, 1s);
+  return mounted_[mount].process != nullptr && cluster_.mount_node(mount).running();
 }
 
 void KernelRun::watch_locks() {

@@ -73,6 +73,7 @@ bool KernelRun::end(const CallPtr& call, int error, std::initializer_list<int> r
   }
   if (error == 0 || refuses) return true;
   bool of_locks = error == EIO && call->file != 0 && locks_.told(call->file);
+  of_locks = of_locks || (error == EIO && locks_.may_need_lock(call->changes_through));
   ++result_.errors;
   // If a single master dies repeatedly, the session of a dead mount does not end, and requests that wait for that may
   // fail after 60 s (docs/limits.md, "Known gaps").

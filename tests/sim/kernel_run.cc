@@ -148,6 +148,7 @@ void KernelRun::start_workers(size_t mount) {
 }
 
 bool KernelRun::work_left() const {
+  if (!witness_.expired()) return true;
   return std::ranges::any_of(workers_, [](const Worker& worker) { return worker.left > 0 || worker.running; });
 }
 
@@ -390,7 +391,8 @@ void KernelRun::later(Duration after, std::function<void()> what) {
 // Processes that die again and again would starve slow calls, and lose the session if they never renew it.
 std::optional<Duration> KernelRun::fate(size_t mount) {
   Mounted& mounted = mounted_[mount];
-  if (!work_left() || (options_.changes && !has_list_) || !random_->chance(1, dies_one_in_)) return std::nullopt;
+  if (!work_left() || (options_.changes && !has_list_)) return std::nullopt;
+  if (!std::exchange(mounted.must_die, false) && !random_->chance(1, dies_one_in_)) return std::nullopt;
   if (!mounted.process && now() > mounted.served_at + 1s) return std::nullopt;
   auto starves = [this](const auto& call) { return !call.second->signal && now() > call.second->begin + 3s; };
   if (std::ranges::any_of(calls_, starves)) return std::nullopt;
@@ -501,6 +503,7 @@ void KernelRun::next_fault() {
   size_t master = masters[random_->below(masters.size())];
   size_t server = random_->below(cluster_.servers());
   Duration duration = random_->chance(1, 2) ? some(kShort) : 6s + some(16s);
+  if ((kind == kPartition || kind == kPause) && !start_witness(mount, duration)) return;
   ++result_.faults;
   tell(fmt::format("fault: {} (mount{}, master{}, server{}, {} ms)", fault_names(kind), mount, master, server,
                    duration / 1ms));

@@ -22,6 +22,7 @@
 #include "tests/sim/faults/dead_sessions.h"
 #include "tests/sim/kernel_history.h"
 #include "tests/sim/lock_history.h"
+#include "tests/sim/loss_witness.h"
 #include "tests/sim/random_workload.h"
 #include "tests/support/sim_kernel_mount.h"
 
@@ -65,6 +66,7 @@ class KernelRun {
     std::vector<Change> changes;
     std::vector<std::function<void()>> after;  // run when the call has ended
     uint64_t file = 0;                         // the open file through which it would report lost data; 0: none
+    uint64_t changes_through = 0;              // the open file that must not have lost a lock
     LockHistory::Attempt lock = 0;
     SimKernel::SignalPtr signal;  // only if it waits for a lock; shared with the waiting call
     TimePoint signal_sent = kNever;
@@ -203,6 +205,7 @@ class KernelRun {
   Task<void> do_unlock(Worker& worker);
   void forget_locked(Worker& worker, const FilePtr& file);
   void watch_locks();
+  bool start_witness(size_t mount, Duration silence);
 
   const WorkloadOptions options_;
   const bool has_submounts_;
@@ -233,6 +236,7 @@ class KernelRun {
   struct Mounted {
     bool uses_submount = false;
     bool watches = false;
+    bool must_die = false;  // with --restarts, at the next message
     KernelMount* process = nullptr;
     uint64_t life = 0;      // counted over all kernels of all mounts
     bool stopped = false;   // for long, and has not replied since: its kernel may have old pages
@@ -251,6 +255,7 @@ class KernelRun {
   TimePoint told_until_{};                // earlier changes are on the masters' disks
   uint64_t lives_ = 0;
   LockHistory locks_;
+  std::weak_ptr<const LossWitness> witness_;
   std::multimap<TimePoint, std::function<void()>> later_;
   Duration long_silence_{};  // zero: there was none
   TimePoint calm_at_{};
