@@ -80,6 +80,7 @@ cairn_test(sim_test
     known_size_test.cc
     locked_snapshots_test.cc
     locks_test.cc
+    long_silence_test.cc
     longest_lists_test.cc
     losses_test.cc
     lost_segments_test.cc
@@ -122,7 +123,7 @@ cairn_test(sim_test
     ../support/kernel_rules/fixture.cc
   DEPS cairn::sim_cluster cairn::sim_kernel cairn::random_workload
   LABELS sim)
-foreach(subject IN ITEMS freed_space locks upkeep)
+foreach(subject IN ITEMS freed_space locks long_silence upkeep)
   cairn_long_test(sim_${subject}_long_test PROGRAM sim_test SOURCE ${subject}_test.cc)
 endforeach()
 
