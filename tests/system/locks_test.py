@@ -419,7 +419,7 @@ def breaking_tells_the_holder(cluster):
         assert one.ask("write", "f", "late") == "EIO", "the loss is reported"
         assert one.ask("set", "f", "r", 0, 1) == "EAGAIN", "once"
         assert one.ask("write", "f", "late") == "EIO", "it has no lock"
-        assert one.ask("set", "f", "w", 20, 1) == "ok"
+        assert one.ask("set", "f", "u", 0, 0) == "ok"
         assert one.ask("write", "f", "x") == "ok"
         assert run([CAIRN, "lock", "ls", os.path.join(pair.mounts[0], "missing")], check=False).returncode == 1
 
