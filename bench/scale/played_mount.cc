@@ -6,7 +6,8 @@
 namespace cairn {
 
 namespace {
-// What each mount reports to a new leader.
+// What each mount reports to a new leader. No leader has granted these leases, so the first report adds a bit to the
+// mount's footprint. No client uses these inodes, so nothing can have changed them meanwhile.
 constexpr uint64_t kLeases = 1000;
 constexpr uint64_t kUnusedInode = 1'000'000'000;
 // As in LeaseKeeper and OrderTaker.

@@ -23,6 +23,7 @@ void HolderCheck::read(keys::Kind kind, std::string_view key, std::string_view v
     case keys::Kind::kSessionLocks:
       read_second(locks_, {holder, keys::second_id(key)});
       break;
+    case keys::Kind::kFootprint:
     case keys::Kind::kReply:
     case keys::Kind::kOpenChunk:
       break;

@@ -32,6 +32,7 @@ bool well_formed(std::string_view key) {
     case keys::Kind::kChunk:
     case keys::Kind::kAttention:
     case keys::Kind::kSession:
+    case keys::Kind::kFootprint:
     case keys::Kind::kOrphan:
     case keys::Kind::kServer:
     case keys::Kind::kWork:

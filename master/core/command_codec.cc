@@ -41,6 +41,9 @@ static void visit(auto& io, SetSessionOwner& v) {
 static void visit(auto& io, SetLapsed& v) {
   io(v.session, v.lapsed);
 }
+static void visit(auto& io, SetFootprint& v) {
+  io(v.session, v.record);
+}
 static void visit(auto& io, RegisterServer& v) {
   io(v.server, v.address, v.domain, v.program, v.boot_id, v.incarnation);
   if (io.has_more(!v.host.empty())) io(v.host);

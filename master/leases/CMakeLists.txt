@@ -3,6 +3,7 @@ cairn_library(master_leases
   SOURCES
     directory_offers.cc
     directory_turns.cc
+    footprint.cc
     lease_table.cc
     open_files.cc
     released_chunks.cc

@@ -84,6 +84,7 @@ bool LeaseTable::others_share(SessionId session, InodeId inode) const {
 
 void LeaseTable::add_shared(Session& session, InodeId inode) {
   if (!session.shared.insert(inode).second) return;
+  if (added_) added_(session.id, inode, false);
   ++shared_count_;
   auto [entry, is_first] = shared_.try_emplace(inode, Sharers{.number = session.number});
   if (is_first) return;
@@ -343,6 +344,7 @@ Lease LeaseTable::give_exclusive(Session& session, InodeId inode) {
   remove_shared(session, inode);
   session.exclusive.insert(inode);
   exclusive_[inode] = session.id;
+  if (added_) added_(session.id, inode, true);
   return lease(true, true);
 }
 

@@ -14,6 +14,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -57,6 +58,9 @@ class LeaseTable {
   // Call this once, before the first lease. Each term has its own table.
   void begin_term(uint64_t term);
   uint64_t term() const { return term_; }
+  // `added` is called for each lease that enters the table or becomes exclusive. It must not use the table.
+  using Added = std::function<void(SessionId, InodeId, bool exclusive)>;
+  void on_added(Added added) { added_ = std::move(added); }
 
   // ---- reads
   // A value of the counter. Take it before reading the state, so that share() can detect later changes. These are
@@ -287,6 +291,7 @@ class LeaseTable {
   static bool is_awaited(const Session& session, const Pending& pending);
 
   LeaseTableOptions options_;
+  Added added_;
   uint64_t term_ = 0;
   uint64_t sequence_ = 0;
   uint64_t last_change_ = 0;

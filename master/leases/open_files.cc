@@ -5,6 +5,7 @@ namespace cairn {
 void OpenFiles::open(SessionId session, InodeId inode) {
   open_[inode].insert(session);
   open_by_[session].insert(inode);
+  if (opened_) opened_(session, inode);
 }
 
 void OpenFiles::close(SessionId session, InodeId inode) {

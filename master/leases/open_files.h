@@ -7,8 +7,10 @@
 // Pure. Loop thread only.
 #pragma once
 
+#include <functional>
 #include <set>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "common/base/ids.h"
@@ -17,6 +19,8 @@ namespace cairn {
 
 class OpenFiles {
  public:
+  // `opened` is called for each open().
+  void on_opened(std::function<void(SessionId, InodeId)> opened) { opened_ = std::move(opened); }
   void open(SessionId session, InodeId inode);
   void close(SessionId session, InodeId inode);
   bool has(SessionId session, InodeId inode) const;
@@ -30,6 +34,7 @@ class OpenFiles {
   void end_session(SessionId session);
 
  private:
+  std::function<void(SessionId, InodeId)> opened_;
   std::unordered_map<InodeId, std::set<SessionId>> open_;
   std::unordered_map<SessionId, std::set<InodeId>> open_by_;
 };

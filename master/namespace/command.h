@@ -101,6 +101,12 @@ struct SetLapsed {
   SessionId session;
   bool lapsed = false;
 };
+// Replaces the session's footprint (master/leases/footprint.h), which only leaders interpret. Does nothing if the
+// session has ended.
+struct SetFootprint {
+  SessionId session;
+  std::string record;
+};
 
 // ---------------------------------------------------------------- chunkservers
 
@@ -518,7 +524,8 @@ using CommandVariant =
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
                  AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences, NoteEvents, DropKeptFile,
-                 TakeCensus, KeepRemovedSettings, UnlockSnapshots, RaiseLevel, SetSessionOwner, SetLapsed>;
+                 TakeCensus, KeepRemovedSettings, UnlockSnapshots, RaiseLevel, SetSessionOwner, SetLapsed,
+                 SetFootprint>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

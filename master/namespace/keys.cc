@@ -89,6 +89,9 @@ std::string open_chunk(SessionId session, ChunkId chunk) {
 std::string session(SessionId session) {
   return prefix(Kind::kSession, session.value);
 }
+std::string footprint(SessionId session) {
+  return prefix(Kind::kFootprint, session.value);
+}
 std::string reply(SessionId session, uint64_t sequence) {
   return pair(Kind::kReply, session.value, sequence);
 }
@@ -224,6 +227,7 @@ bool is_looked_up(std::string_view key) {
     case Kind::kAttention:
     case Kind::kOpenChunk:
     case Kind::kSession:
+    case Kind::kFootprint:
     case Kind::kReply:
     case Kind::kSessionOrphan:
     case Kind::kServer:

@@ -29,6 +29,7 @@ enum class Kind : char {
   kAttention = 'a',      // chunk
   kOpenChunk = 'o',      // session, chunk
   kSession = 'n',        // session
+  kFootprint = 'F',      // session
   kReply = 'y',          // session, sequence
   kOrphan = 'p',         // inode
   kSessionOrphan = 'q',  // session, inode
@@ -70,6 +71,7 @@ std::string server_chunk(ServerId server, ChunkId chunk);
 std::string attention(ChunkId chunk);
 std::string open_chunk(SessionId session, ChunkId chunk);
 std::string session(SessionId session);
+std::string footprint(SessionId session);
 std::string reply(SessionId session, uint64_t sequence);
 std::string orphan(InodeId inode);
 std::string session_orphan(SessionId session, InodeId inode);

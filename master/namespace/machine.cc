@@ -58,9 +58,10 @@ Result<std::vector<Reply>> Machine::apply(const LogEntry& entry) {
 
 Result<void> Machine::Impl::load() {
   // The counters come first, because they reveal the state of a newer release.
-  for (keys::Kind kind : {keys::Kind::kCounters, keys::Kind::kCluster, keys::Kind::kSession, keys::Kind::kServer,
-                          keys::Kind::kLocks, keys::Kind::kTree, keys::Kind::kSnapshot, keys::Kind::kAccount,
-                          keys::Kind::kBlock, keys::Kind::kPlace, keys::Kind::kAmount, keys::Kind::kChangeList}) {
+  for (keys::Kind kind :
+       {keys::Kind::kCounters, keys::Kind::kCluster, keys::Kind::kSession, keys::Kind::kServer, keys::Kind::kLocks,
+        keys::Kind::kTree, keys::Kind::kSnapshot, keys::Kind::kAccount, keys::Kind::kBlock, keys::Kind::kPlace,
+        keys::Kind::kAmount, keys::Kind::kChangeList, keys::Kind::kFootprint}) {
     Result<void> decoded;
     const std::string prefix = keys::prefix(kind);
     Result<void> read = scan_store(store, prefix, prefix, [&](std::string_view key, std::string_view value) {
@@ -104,6 +105,10 @@ Result<void> Machine::Impl::update_tables(std::string_view key, const std::optio
   switch (static_cast<keys::Kind>(key.front())) {
     case keys::Kind::kSession:
       return update_session(SessionId{keys::first_id(key)}, value);
+    case keys::Kind::kFootprint:
+      tables.footprints.erase(SessionId{keys::first_id(key)});
+      if (value) tables.footprints.emplace(SessionId{keys::first_id(key)}, *value);
+      return {};
     case keys::Kind::kServer:
       return update_table(tables.servers, ServerId{keys::first_id(key)}, value);
     case keys::Kind::kLocks:

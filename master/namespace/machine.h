@@ -159,6 +159,7 @@ class Machine {
   // ------------------------------------------------------------ sessions and servers
   // Always in memory.
   Result<SessionRecord> session(SessionId session) const;  // kSessionEnded if it does not exist or has ended
+  std::optional<std::string> footprint(SessionId session) const;  // SetFootprint::record; no value if there is none
   // The regular files that these mutations of the session have created, if the replies to them are still stored.
   Result<std::vector<InodeId>> created(SessionId session, std::span<const uint64_t> sequences, ReadMode mode) const;
   std::vector<SessionEntry> sessions() const;  // including ended ones that wait for recovery

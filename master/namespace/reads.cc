@@ -282,6 +282,13 @@ Result<SessionRecord> Machine::session(SessionId session) const {
   return found->second;
 }
 
+std::optional<std::string> Machine::footprint(SessionId session) const {
+  std::shared_lock lock(impl_->memory_lock);
+  const auto found = impl_->tables.footprints.find(session);
+  if (found == impl_->tables.footprints.end()) return std::nullopt;
+  return found->second;
+}
+
 InodeLocks Machine::locks(InodeId inode) const {
   std::shared_lock lock(impl_->memory_lock);
   auto found = impl_->tables.locks.find(inode);

@@ -39,6 +39,7 @@ class Transaction final : public RecordReader {
     std::map<SessionId, SessionRecord> sessions;
     std::set<SessionId> ended;     // those that have ended
     uint64_t promised_inodes = 0;  // numbers that live sessions may still use
+    std::map<SessionId, std::string> footprints;
     std::map<ServerId, ServerRecord> servers;
     std::map<InodeId, InodeLocks> locks;
     TreeTables trees;

@@ -17,7 +17,7 @@ constexpr uint32_t kLayoutMax = 4096;
 }  // namespace
 
 Task<Result<void>> ControlService::gather_locks(InodeId inode, TimePoint deadline) {
-  Result<void> reclaimed = co_await sessions_.wait_reclaimed(deadline);
+  Result<void> reclaimed = co_await unreported_.wait_known(inode, InodeUse::kRead, deadline);
   if (!reclaimed) co_return reclaimed;
   Result<void> gathered = co_await recalls_.wait_written(inode, SessionId(), deadline);
   co_return gathered;
@@ -48,7 +48,7 @@ Task<Result<ListLocksReply>> ControlService::list_locks(ListLocksRequest request
   std::vector<InodeId> inodes{request.inode};
   // Asking a silent mount would end its session. So the list lacks the locks that only this mount knows.
   const bool is_silent = lapses_.has_lapsed(leases_.exclusive_holder(request.inode).value_or(SessionId())) ||
-                         (!sessions_.all_reclaimed() && sessions_.unreported().only_lapsed());
+                         (!unreported_.knows(request.inode, InodeUse::kRead) && unreported_.only_lapsed());
   if (request.inode && !is_silent) {
     LockRequests::Interest interest = locks_.interest(request.inode, SessionId());
     Result<void> gathered = co_await gather_locks(request.inode, rpc.deadline);

@@ -37,6 +37,7 @@ ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept&
       open_files_(kept.open_files),
       recalls_(kept.recalls),
       lapses_(kept.lapses),
+      unreported_(kept.unreported),
       locks_(kept.locks),
       sessions_(sessions),
       trees_(trees),

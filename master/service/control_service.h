@@ -67,6 +67,7 @@ class ControlService {
   const OpenFiles& open_files_;
   Recalls& recalls_;
   Lapses& lapses_;
+  Unreported& unreported_;
   LockRequests& locks_;
   Sessions& sessions_;
   Trees& trees_;

@@ -75,7 +75,8 @@ bool ExportMoves::may_concern(const MetaOp& op) const {
   return rename && rename->parent != rename->new_parent && core_.machine().exports();
 }
 
-Task<Result<ExportMoves::Effects>> ExportMoves::effects_of(InodeId from, std::string name, InodeId to) {
+Task<Result<ExportMoves::Effects>> ExportMoves::effects_of(InodeId from, std::string name, InodeId to,
+                                                           TimePoint deadline) {
   const std::shared_ptr<const ExportRules> rules = core_.machine().exports();
   auto ask = [=](Machine& machine, ReadMode mode) {
     return machine.read(mode, [&](const RecordReader& records) -> Result<MovedDirectory> {
@@ -86,6 +87,12 @@ Task<Result<ExportMoves::Effects>> ExportMoves::effects_of(InodeId from, std::st
   if (!moved) co_return moved.error();
   Effects effects;
   if (moved->carried.empty() && moved->crossed.empty()) co_return effects;
+  if (!sessions_.all_reclaimed()) {
+    const Result<void> known = co_await sessions_.wait_reclaimed(deadline);
+    if (!known) co_return known.error();
+    Result<Effects> again = co_await effects_of(from, std::move(name), to, deadline);
+    co_return again;
+  }
   for (const auto& [session, owner] : sessions_.owners()) {
     if (owner.role != PeerRole::kClient) continue;
     Effect effect = effect_on(ClientRights::name_of(owner.certificate, owner.peer), *rules, *moved);
@@ -114,12 +121,10 @@ Task<std::vector<InodeId>> ExportMoves::keep_within(std::vector<InodeId> inodes,
 }
 
 Task<Result<ExportMoves::Effects>> ExportMoves::prepare(SessionId by, RenameOp rename, TimePoint deadline) {
-  const Result<void> known = co_await sessions_.wait_reclaimed(deadline);
-  if (!known) co_return known.error();
-  Result<Effects> effects = co_await effects_of(rename.parent, rename.name, rename.new_parent);
+  Result<Effects> effects = co_await effects_of(rename.parent, rename.name, rename.new_parent, deadline);
   if (!effects) co_return effects;
   if (rename.exchange) {
-    Result<Effects> more = co_await effects_of(rename.new_parent, rename.new_name, rename.parent);
+    Result<Effects> more = co_await effects_of(rename.new_parent, rename.new_name, rename.parent, deadline);
     if (!more) co_return more;
     std::ranges::move(*more, std::back_inserter(*effects));
   }

@@ -43,7 +43,7 @@ class ExportMoves {
   Task<void> settle(SessionId session);
 
  private:
-  Task<Result<Effects>> effects_of(InodeId from, std::string name, InodeId to);
+  Task<Result<Effects>> effects_of(InodeId from, std::string name, InodeId to, TimePoint deadline);
   Task<std::vector<InodeId>> keep_within(std::vector<InodeId> inodes, InodeId tree);
 
   MasterCore& core_;

@@ -23,6 +23,8 @@ Journals::Journals(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, C
     : core_(core),
       leases_(kept.leases),
       open_files_(kept.open_files),
+      footprints_(kept.footprints),
+      unreported_(kept.unreported),
       recalls_(kept.recalls),
       turns_(kept.turns),
       writers_(kept.writers),
@@ -56,20 +58,20 @@ Task<Result<Journals::Objects>> Journals::find_objects(std::shared_ptr<const Jou
 
 Task<Result<void>> Journals::wait_known(const Objects& objects, TimePoint deadline) {
   std::set<InodeId> made;
-  bool removes = false;
   for (size_t i = 0; i < objects.size(); ++i) {
     if (objects[i].made) made.insert(objects[i].made);
-    removes = removes || (objects[i].losing && !made.contains(objects[i].losing));
+    const InodeId losing = objects[i].losing;
+    if (losing && !made.contains(losing) && !unreported_.knows(losing, InodeUse::kRemove)) {
+      Result<void> known = co_await unreported_.wait_known(losing, InodeUse::kRemove, deadline);
+      if (!known) co_return known;
+    }
     for (const ChangedInode& changed : objects[i].inodes) {
       if (changed.recall != RecallKind::kExclusive || made.contains(changed.inode)) continue;
       Result<void> recovered = co_await chunks_.wait_recovered(changed.inode, deadline);
       if (!recovered) co_return recovered;
     }
   }
-  // Which sessions have these files open is known once all have reported to this leader.
-  if (!removes) co_return Result<void>();
-  Result<void> reclaimed = co_await sessions_.wait_reclaimed(deadline);
-  co_return reclaimed;
+  co_return Result<void>();
 }
 
 Result<void> Journals::claim(SessionId session, const Objects& objects) {
@@ -152,6 +154,8 @@ Task<Result<MutationReply>> Journals::take(MutateRequest request, TimePoint dead
   const Result<Writers::Ticket> links = co_await writers_.enter_links(session, *journal, deadline);
   if (!links) co_return links.error();
   Result<void> claimed = claim(session, *objects);
+  // The session already relies on the leases of its new inodes. So they must be logged before others can see these.
+  if (claimed && !footprints_.is_logged(session)) claimed = co_await footprints_.wait_logged(session, deadline);
   if (!claimed) co_return claimed.error();
   std::vector<bool> is_commit;
   for (const JournalEntry& entry : journal->entries)

@@ -31,8 +31,8 @@ class Journals {
   using Objects = std::vector<Affected>;  // one per entry
 
   Task<Result<Objects>> find_objects(std::shared_ptr<const JournalOp> journal);
-  // If the journal truncates a file, waits until its data is recovered. If it removes a name of a file, waits until all
-  // sessions have reported their open files.
+  // If the journal truncates a file, waits until its data is recovered. If it removes a name of a file, waits until the
+  // leader knows which sessions have the file open.
   Task<Result<void>> wait_known(const Objects& objects, TimePoint deadline);
   // Gives the session the exclusive leases of what the journal creates, before others can see it.
   Result<void> claim(SessionId session, const Objects& objects);
@@ -45,6 +45,8 @@ class Journals {
   MasterCore& core_;
   LeaseTable& leases_;
   OpenFiles& open_files_;
+  Footprints& footprints_;
+  Unreported& unreported_;
   Recalls& recalls_;
   NameTurns& turns_;
   Writers& writers_;

@@ -16,7 +16,7 @@ namespace cairn {
 // Everything that exists only for one term. Each member may use those above it. Constructors start no jobs.
 struct Leadership::Leader {
   Leader(Leadership& owner, MasterCore& core, const MasterSettings& settings)
-      : kept(core, {.leases_max = settings.leases_max}, settings.session_grace),
+      : kept(core, {.leases_max = settings.leases_max}, settings.session_grace, settings.footprints),
         sessions(core, kept),
         chunks(core, owner.connections_, kept.unheld, kept.nearness, settings.chunks,
                [this] { return sessions.older_mount(); }),

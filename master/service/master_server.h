@@ -11,6 +11,7 @@
 #include "common/runtime/world.h"
 #include "master/chunks/chunks.h"
 #include "master/core/machine_adapter.h"
+#include "master/leases/footprint.h"
 
 namespace cairn {
 
@@ -45,6 +46,7 @@ struct MasterSettings {
   uint64_t verify_first_bytes = 128ull << 20;  // see ReplicatedLogOptions
   MachineAdapterOptions state;
   ChunkOptions chunks;
+  FootprintOptions footprints;  // only tests change them
   std::string program;
   uint32_t connections_max = 4096;
   // Called with all revoked certificates whenever there are new ones. May be empty.

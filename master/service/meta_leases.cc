@@ -24,6 +24,8 @@ MetaLeases::MetaLeases(MasterCore& core, Sessions::Kept& kept, Sessions& session
     : core_(core),
       leases_(kept.leases),
       open_files_(kept.open_files),
+      footprints_(kept.footprints),
+      unreported_(kept.unreported),
       unheld_(kept.unheld),
       offers_(kept.offers),
       turns_(kept.turns),
@@ -37,8 +39,8 @@ MetaLeases::MetaLeases(MasterCore& core, Sessions::Kept& kept, Sessions& session
       claims_(claims) {}
 
 Lease MetaLeases::share(SessionId session, const Attributes& attributes, LeaseTable::Mark mark, bool may_hold) {
-  // A new leader knows all exclusive leases once every session that may hold one has reported.
-  bool known = attributes.type == FileType::kDirectory ? sessions_.journals_known() : sessions_.all_reclaimed();
+  const InodeUse use = attributes.type == FileType::kDirectory ? InodeUse::kNames : InodeUse::kRead;
+  const bool known = unreported_.may_get_leases(session) && unreported_.knows(attributes.inode, use);
   return leases_.share(session, attributes.inode, mark, may_hold && known && !is_behind(attributes));
 }
 
@@ -53,7 +55,7 @@ Task<void> MetaLeases::keep_synced_data(SessionId session, InodeId inode, TimePo
 }
 
 Lease MetaLeases::take_exclusive(SessionId session, InodeId inode, Lease lease) {
-  if (lease.duration_ms == 0 || lease.exclusive || !sessions_.all_reclaimed()) return lease;
+  if (lease.duration_ms == 0 || lease.exclusive || !unreported_.knows(inode, InodeUse::kRemove)) return lease;
   if (in_snapshot(inode) || offers_.is_shared(inode, sessions_.now_ms())) return lease;
   bool is_open = std::ranges::any_of(open_files_.holders(inode), [&](SessionId holder) { return holder != session; });
   if (is_open || !writers_.allows_now(session) || !claims_.allows_now(session, inode)) return lease;
@@ -64,7 +66,7 @@ Lease MetaLeases::take_exclusive(SessionId session, InodeId inode, Lease lease) 
 }
 
 bool MetaLeases::is_told(SessionId session, InodeId inode) const {
-  if (!sessions_.journals_known()) return false;
+  if (!unreported_.knows(inode, InodeUse::kNames)) return false;
   SessionId holder = leases_.exclusive_holder(inode).value_or(session);
   return holder == session || !sessions_.keeps_journal(holder);
 }
@@ -75,7 +77,7 @@ Task<Result<void>> MetaLeases::wait_told(SessionId session, InodeId inode, TimeP
     if (!filled) co_return filled;
   }
   while (!is_told(session, inode)) {
-    Result<void> known = co_await sessions_.wait_journals_known(deadline);
+    Result<void> known = co_await unreported_.wait_known(inode, InodeUse::kNames, deadline);
     if (!known) co_return known;
     if (is_told(session, inode)) break;
     offers_.taken_back(inode, sessions_.now_ms());
@@ -97,6 +99,8 @@ Task<Result<void>> MetaLeases::take_turn(SessionId session, InodeId directory, T
   const Result<Writers::Ticket> ticket = co_await writers_.enter(session, directory, deadline);
   if (!ticket) co_return ticket.error();
   if (!claims_.allows_now(session, directory) || leases_.withheld(session)) co_return Result<void>();
+  // A turn only saves time, so nothing waits for reports here.
+  if (!sessions_.has_said(session) || !unreported_.knows(directory, InodeUse::kChange)) co_return Result<void>();
   Result<Lease> lease = co_await acquire(session, directory, deadline, true);
   co_return lease || lease.failed_with(ErrorCode::kNotSupported) ? Result<void>() : Result<void>(lease.error());
 }
@@ -139,8 +143,8 @@ Task<Result<MetaLeases::Seen>> MetaLeases::written_attributes(SessionId session,
   bool recovered = false;
   for (;;) {
     // Read these first: a session that reports its lease only afterwards is not asked to commit, and may have written.
-    bool all_known = sessions_.all_reclaimed();
-    bool directories_known = sessions_.journals_known();
+    bool all_known = unreported_.knows(inode, InodeUse::kRead);
+    bool directories_known = unreported_.knows(inode, InodeUse::kNames);
     bool held = leases_.exclusive_holder(inode).value_or(session) != session;
     Result<void> written = co_await recalls_.wait_written(inode, session, deadline);
     if (!written) co_return written.error();
@@ -160,12 +164,8 @@ Task<Result<MetaLeases::Seen>> MetaLeases::written_attributes(SessionId session,
     if (directory && held) offers_.taken_back(inode, sessions_.now_ms());
     if (all_known || (directory && directories_known)) co_return Seen{.attributes = *attributes, .mark = mark};
     // A session that has not reported yet may hold the inode exclusively.
-    Result<void> reclaimed;
-    if (directory) {
-      reclaimed = co_await sessions_.wait_journals_known(deadline);
-    } else {
-      reclaimed = co_await sessions_.wait_reclaimed(deadline);
-    }
+    const InodeUse use = directory ? InodeUse::kNames : InodeUse::kRead;
+    const Result<void> reclaimed = co_await unreported_.wait_known(inode, use, deadline);
     if (!reclaimed) co_return reclaimed.error();
   }
 }
@@ -215,7 +215,7 @@ Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request,
   if (in_snapshot(request.inode)) co_return Error(ErrorCode::kReadOnly, "snapshots are read-only");
   const Result<Writers::Ticket> ticket = co_await writers_.enter(request.session, request.inode, deadline);
   if (!ticket) co_return ticket.error();
-  Result<void> able = co_await sessions_.wait_known(request.session, deadline);
+  Result<void> able = co_await sessions_.wait_known(request.session, request.inode, InodeUse::kChange, deadline);
   if (able && !request.renew) able = co_await check_end_known(request.inode, deadline);
   if (able && claims_.is_needed()) able = co_await claims_.check(request.session, request.inode);
   // acquire() would wait for this with the inode locked, and keep others from removing the file.
@@ -230,6 +230,7 @@ Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request,
   if (wants_slot) {
     Result<void> slot = co_await recalls_.wait_page_slot(request.session, request.inode, deadline);
     if (!slot) co_return slot.error();
+    footprints_.add(request.session, request.inode, HoldKind::kExclusive);
     unheld_.taken(request.inode);
   } else {
     lease = co_await acquire(request.session, request.inode, deadline);

@@ -62,12 +62,15 @@ class MetaLeases {
   // may get a lease then: it would keep the old size, and its next append would overwrite that data.
   Task<Result<void>> check_end_known(InodeId inode, TimePoint deadline);
   bool all_lend(InodeId directory) const;  // all holders support turns
+  // The leader must know all holders of the inode.
   // `turn`: for a turn in a directory; kNotSupported if an older mount prevents it.
   Task<Result<Lease>> acquire(SessionId session, InodeId inode, TimePoint deadline, bool turn = false);
 
   MasterCore& core_;
   LeaseTable& leases_;
   OpenFiles& open_files_;
+  Footprints& footprints_;
+  Unreported& unreported_;
   UnheldFiles& unheld_;
   DirectoryOffers& offers_;
   NameTurns& turns_;

@@ -11,8 +11,7 @@ namespace cairn {
 Task<Result<void>> MetaLocks::prepare(SessionId session, InodeId inode, LockRequests::Interest& interest,
                                       TimePoint deadline) {
   interest = locks_.interest(inode, session);
-  // Exclusive leases are known once all sessions have reported to this leader.
-  Result<void> reclaimed = co_await sessions_.wait_reclaimed(deadline);
+  Result<void> reclaimed = co_await sessions_.wait_known(session, inode, InodeUse::kRead, deadline);
   if (!reclaimed) co_return reclaimed;
   Result<void> handed_over = co_await recalls_.wait_written(inode, session, deadline);
   if (!handed_over) co_return handed_over;
@@ -30,7 +29,7 @@ Task<Result<MutationReply>> MetaLocks::change(MutateRequest request, TimePoint d
            (what.locks == LockChange::kReport && leases_.exclusive_holder(inode) != session);
   };
   Result<void> able;
-  if (may_conflict()) able = co_await sessions_.wait_reclaimed(deadline);
+  if (may_conflict()) able = co_await sessions_.wait_known(session, inode, InodeUse::kRead, deadline);
   if (able && may_conflict()) able = co_await prepare(session, inode, interest, deadline);
   if (const auto* set = std::get_if<SetLockOp>(&request.op); set && able) {
     FileLock wanted = set->lock;
@@ -63,16 +62,17 @@ Task<Result<TestLockReply>> MetaLocks::test(TestLockRequest request, TimePoint d
 }
 
 Task<Result<WaitLockReply>> MetaLocks::wait(WaitLockRequest request, TimePoint deadline) {
-  Result<void> able = co_await sessions_.wait_known(request.session, deadline);
+  const bool known =
+      sessions_.has_said(request.session) && sessions_.unreported().knows(request.inode, InodeUse::kRead);
+  Result<void> able = co_await sessions_.wait_known(request.session, request.inode, InodeUse::kRead, deadline);
   if (!able) co_return able.error();
+  // The request may have been cancelled while it waited for reports. Otherwise the client asks again.
+  if (!known) co_return WaitLockReply{.place = request.place};
   Result<WaitLockReply> reply = co_await locks_.wait(std::move(request), deadline);
   co_return reply;
 }
 
-Task<Result<EmptyReply>> MetaLocks::cancel(CancelWaitRequest request, TimePoint deadline) {
-  // Like the request that it cancels, this must wait until all sessions have reported.
-  Result<void> able = co_await sessions_.wait_known(request.session, deadline);
-  if (!able) co_return able.error();
+Task<Result<EmptyReply>> MetaLocks::cancel(CancelWaitRequest request) {
   locks_.cancel(request);
   co_return EmptyReply{};
 }

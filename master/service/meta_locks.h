@@ -17,7 +17,7 @@ class MetaLocks {
   // ---- requests of clients
   Task<Result<TestLockReply>> test(TestLockRequest request, TimePoint deadline);
   Task<Result<WaitLockReply>> wait(WaitLockRequest request, TimePoint deadline);
-  Task<Result<EmptyReply>> cancel(CancelWaitRequest request, TimePoint deadline);
+  Task<Result<EmptyReply>> cancel(CancelWaitRequest request);
 
   // An operation with Description::locks.
   Task<Result<MutationReply>> change(MutateRequest request, TimePoint deadline);

@@ -144,12 +144,10 @@ Task<Result<void>> MetaMutations::prepare(const MutateRequest& request, const De
   const SessionId session = request.session;
   if (what.names.empty() && what.inodes.empty()) co_return Result<void>();
   const InodeId inode = what.inodes.empty() ? InodeId{} : what.inodes[0].inode;
-  // Recalls depend on the leases, so first wait until all sessions have reported theirs. Otherwise a commit that a
-  // recall waits for could queue behind the operation that caused the recall. A commit by a session that has reported
-  // its exclusive lease of the file must not wait.
-  if (!what.commits || kept_.leases.exclusive_holder(inode) != session) {
-    Result<void> reclaimed = co_await sessions_.wait_reclaimed(deadline);
-    if (!reclaimed) co_return reclaimed;
+  // A commit by a session that has reported its exclusive lease of the file waits for no report: a recall may need it.
+  if (!kept_.unreported.empty() && (!what.commits || kept_.leases.exclusive_holder(inode) != session)) {
+    Result<void> reported = co_await wait_for_reports(session, what, deadline);
+    if (!reported) co_return reported;
   }
   if (what.creates) {
     if (inode) co_return Error(ErrorCode::kInvalid, "only a metadata batch may choose the inode number");
@@ -168,6 +166,22 @@ Task<Result<void>> MetaMutations::prepare(const MutateRequest& request, const De
   if (what.commits && kept_.leases.asked_for_all(session, inode)) co_return sessions_.check(session);
   able = co_await wait_for_others(request, what, prepared.change.id(), deadline);
   co_return able ? sessions_.check(session) : able;
+}
+
+// find_and_lock() waits for the reports about the inodes that names refer to.
+Task<Result<void>> MetaMutations::wait_for_reports(SessionId session, const Description& what, TimePoint deadline) {
+  if (what.about_trees) return sessions_.wait_reclaimed(deadline);
+  if (what.commits) return sessions_.wait_known(session, what.inodes[0].inode, InodeUse::kChange, deadline);
+  return sessions_.wait_said(session, deadline);
+}
+
+// An inode that the operation affects, and that a session without a report may hold.
+std::optional<MetaMutations::Unknown> MetaMutations::find_unknown(const Affected& affected) const {
+  for (const ChangedInode& changed : affected.inodes) {
+    const InodeUse use = changed.inode == affected.losing ? InodeUse::kRemove : InodeUse::kChange;
+    if (changed.recall && !kept_.unreported.knows(changed.inode, use)) return Unknown{changed.inode, use};
+  }
+  return std::nullopt;
 }
 
 // Waits until other sessions have answered the recalls, and none writes what the operation replaces or shares.
@@ -218,6 +232,12 @@ Task<Result<std::vector<Touched>>> MetaMutations::find_and_lock(SessionId sessio
     }
     Result<Affected> affected = co_await find_affected(session, what, prepared);
     if (!affected) co_return affected.error();
+    // Recalls depend on the leases, so the leader must know them before it locks an inode or begins the change.
+    if (const std::optional<Unknown> unknown = what.commits ? std::nullopt : find_unknown(*affected)) {
+      locked = co_await kept_.unreported.wait_known(unknown->inode, unknown->use, deadline);
+      if (!locked) co_return locked.error();
+      continue;
+    }
     std::vector<Touched> touched;
     std::vector<InodeId> inodes;
     for (const ChangedInode& changed : affected->inodes) {
@@ -274,7 +294,8 @@ Task<Result<Affected>> MetaMutations::find_affected(SessionId session, const Des
     if (!entry) co_return entry.error();
     // Programs often try to remove directories that are not empty. These stay, so nothing is recalled. But an exclusive
     // holder may have emptied one.
-    const bool stays = !name.before.file && entry->size != 0 && leases_.is_told(session, entry->inode);
+    const bool stays = !name.before.file && entry->size != 0 && leases_.is_told(session, entry->inode) &&
+                       kept_.unreported.knows(entry->inode, InodeUse::kChange);
     prepared.not_empty.reset();
     if (stays) prepared.not_empty = kept_.recalls.begin(session, {{entry->inode, RecallKind::kContent}});
     if (!stays) named[i] = {entry->inode, entry->type};
@@ -320,6 +341,7 @@ void MetaMutations::finish(SessionId session, const Description& what, ChangeId 
     reply.locked_elsewhere = kept_.locks.locked_elsewhere(reply.attributes.inode, session);
     return;
   }
+  may_hold = may_hold && kept_.unreported.knows(reply.attributes.inode, InodeUse::kRead);
   reply.lease =
       kept_.leases.share_changed(change, reply.attributes.inode, may_hold && !leases_.is_behind(reply.attributes));
 }

@@ -50,10 +50,16 @@ class MetaMutations {
     // Of a directory whose removal will probably fail. It prevents new leases, but recalls the others only afterwards.
     std::optional<Recalls::Change> not_empty;
   };
+  struct Unknown {
+    InodeId inode;
+    InodeUse use = InodeUse::kChange;
+  };
   Task<Result<MutationReply>> propose(MutateRequest request, CheckRights check_rights, TimePoint deadline);
   Task<Result<void>> take_turns(SessionId session, const Description& what, TimePoint deadline);
   Task<Result<void>> prepare(const MutateRequest& request, const Description& what, Prepared& prepared,
                              TimePoint deadline);
+  Task<Result<void>> wait_for_reports(SessionId session, const Description& what, TimePoint deadline);
+  std::optional<Unknown> find_unknown(const Affected& affected) const;
   Task<Result<void>> wait_for_others(const MutateRequest& request, const Description& what, ChangeId change,
                                      TimePoint deadline);
   bool blocks_recall(SessionId session, const Description& what) const;

@@ -59,7 +59,8 @@ Task<Result<void>> MetaRepairs::repair_one(std::string command, TimePoint deadli
   }
   ObjectLocks::Held held;
   Recalls::Change change;
-  Result<void> locked = co_await objects_.lock_names(std::move(names), held, deadline);
+  Result<void> locked = co_await unreported_.wait_empty(deadline);
+  if (locked) locked = co_await objects_.lock_names(std::move(names), held, deadline);
   if (locked) locked = co_await objects_.lock_inodes(std::move(inodes), held, deadline);
   if (!locked) co_return locked;
   if (!touched.empty()) {

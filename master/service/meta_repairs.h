@@ -15,7 +15,7 @@ namespace cairn {
 class MetaRepairs {
  public:
   MetaRepairs(MasterCore& core, Sessions::Kept& kept, ObjectLocks& objects)
-      : core_(core), recalls_(kept.recalls), objects_(objects) {}
+      : core_(core), recalls_(kept.recalls), unreported_(kept.unreported), objects_(objects) {}
 
   Task<Result<RepairMetadataReply>> repair(RepairMetadataRequest request, TimePoint deadline);
 
@@ -24,6 +24,7 @@ class MetaRepairs {
 
   MasterCore& core_;
   Recalls& recalls_;
+  Unreported& unreported_;
   ObjectLocks& objects_;
 };
 

@@ -31,6 +31,7 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       events_(events),
       table_(kept.leases),
       open_files_(kept.open_files),
+      footprints_(kept.footprints),
       turns_(kept.turns),
       recalls_(kept.recalls),
       writers_(kept.writers),
@@ -38,7 +39,7 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       chunks_(chunks),
       trees_(trees),
       removals_(core.world(), open_files_),
-      objects_(core, sessions),
+      objects_(core),
       claims_(core, kept, sessions),
       exports_(core, kept, sessions),
       moves_(core, kept, sessions),
@@ -65,11 +66,31 @@ static Error exports_have_changed() {
 }
 
 template <class Request, class Function>
+Task<Result<RpcMessage>> MetaService::run_granting(Function answer, Request request, RpcRequest rpc) {
+  const SessionId session = request.session;
+  const TimePoint deadline = rpc.deadline;
+  const auto reply = co_await answer(std::move(request), std::move(rpc));
+  if (!reply) co_return reply.error();
+  if (!footprints_.is_logged(session)) {
+    const Result<void> logged = co_await footprints_.wait_logged(session, deadline);
+    if (!logged) co_return logged.error();
+  }
+  co_return RpcMessage{.message = encode(*reply)};
+}
+
+template <class Request, class Function>
 void MetaService::add(MethodTable& methods, Function answer) {
   methods.add_raw<Request>([this, answer](RpcRequest rpc) {
     Result<Request> request = take_request<Request>(rpc);
     const Result<void> able = request ? ready(request->session, rpc) : request.error();
     if (!able) return run_handler<Request>(answer, able.error(), {});
+    const auto run = [&] {
+      if constexpr (requires(Method<Request>::Reply reply) { reply.lease; }) {
+        return this->run_granting(answer, std::move(*request), std::move(rpc));
+      } else {
+        return run_handler<Request>(answer, std::move(request), std::move(rpc));
+      }
+    };
     if constexpr (requires { wants_of(*request); }) {
       Access access{.client = rights_.restricted(*rpc.connection),
                     .session = request->session,
@@ -80,9 +101,9 @@ void MetaService::add(MethodTable& methods, Function answer) {
       if (access.client || access.is_change) access.wants = wants_of(*request);
       if (access.client) access.refusal_cause = refusal_cause(ClientRights::access_of(*access.client), *request);
       if constexpr (std::same_as<Request, MutateRequest>) access.committed = committed_by(request->op);
-      return if_allowed(std::move(access), run_handler<Request>(answer, std::move(request), std::move(rpc)));
+      return if_allowed(std::move(access), run());
     } else {
-      return run_handler<Request>(answer, std::move(request), std::move(rpc));
+      return run();
     }
   });
 }
@@ -98,7 +119,7 @@ void MetaService::add_handlers(MethodTable& methods) {
   methods.add(this, &MetaService::repair_metadata);
   add<TestLockRequest>(methods, [this](auto request, auto rpc) { return locks_.test(request, rpc.deadline); });
   add<WaitLockRequest>(methods, [this](auto request, auto rpc) { return locks_.wait(request, rpc.deadline); });
-  add<CancelWaitRequest>(methods, [this](auto request, auto rpc) { return locks_.cancel(request, rpc.deadline); });
+  add<CancelWaitRequest>(methods, [this](auto request, auto) { return locks_.cancel(request); });
   add(methods, &MetaService::lookup);
   add(methods, &MetaService::get_attributes);
   add(methods, &MetaService::open);
@@ -573,7 +594,7 @@ Task<Result<void>> MetaService::wait_closed(SessionId session, InodeId inode, Ti
 
 Task<Result<EmptyReply>> MetaService::close(CloseRequest request, RpcRequest rpc) {
   // What the session has open is known once it has reported to this leader.
-  Result<void> reclaimed = co_await sessions_.wait_reclaimed(rpc.deadline);
+  Result<void> reclaimed = co_await sessions_.wait_said(request.session, rpc.deadline);
   if (!reclaimed) co_return reclaimed.error();
   Result<void> able = ready(request.session, rpc);
   if (!able) co_return able.error();
@@ -617,6 +638,11 @@ Task<Result<void>> MetaService::release_orphans(CloseInodes command) {
 // ---------------------------------------------------------------- writing
 
 Task<Result<OpenChunkReply>> MetaService::open_chunk(OpenChunkRequest request, RpcRequest rpc) {
+  // Its report shows whether the session may still write.
+  if (!sessions_.has_said(request.session)) {
+    const Result<void> said = co_await sessions_.wait_said(request.session, rpc.deadline);
+    if (!said) co_return said.error();
+  }
   const Result<Writers::Ticket> ticket = co_await writers_.enter(request.session, request.inode, rpc.deadline);
   if (!ticket) co_return ticket.error();
   Result<OpenChunkReply> reply = co_await chunks_.open_for_writing(request);

@@ -60,6 +60,9 @@ class MetaService {
       return (this->*answer)(std::move(request), std::move(rpc));
     });
   }
+  // Like run_handler(), for replies with a lease. They wait until the session's footprint is in the log.
+  template <class Request, class Function>
+  Task<Result<RpcMessage>> run_granting(Function answer, Request request, RpcRequest rpc);
   // Starts `answer` only if the client's exports permit the request.
   Task<Result<RpcMessage>> if_allowed(Access access, Task<Result<RpcMessage>> answer);
 
@@ -120,6 +123,7 @@ class MetaService {
   Events& events_;
   LeaseTable& table_;
   OpenFiles& open_files_;
+  Footprints& footprints_;
   NameTurns& turns_;
   Recalls& recalls_;
   Writers& writers_;

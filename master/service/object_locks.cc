@@ -10,8 +10,6 @@ Task<Result<void>> ObjectLocks::lock_names(std::vector<Name> names, Held& held, 
 }
 
 Task<Result<void>> ObjectLocks::lock_inodes(std::vector<InodeId> inodes, Held& held, TimePoint deadline) {
-  Result<void> reclaimed = co_await sessions_.wait_reclaimed(deadline);
-  if (!reclaimed) co_return reclaimed;
   auto locked = co_await inodes_.lock(std::move(inodes), core_.world().clock(), deadline);
   if (!locked) co_return locked.error();
   held.inodes = std::move(*locked);

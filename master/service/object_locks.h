@@ -12,14 +12,13 @@
 
 #include "master/core/core.h"
 #include "master/core/keyed_locks.h"
-#include "master/sessions/sessions.h"
 
 namespace cairn {
 
 class ObjectLocks {
  public:
-  ObjectLocks(MasterCore& core, Sessions& sessions)
-      : core_(core), sessions_(sessions), names_(core.world().executor()), inodes_(core.world().executor()) {}
+  explicit ObjectLocks(MasterCore& core)
+      : core_(core), names_(core.world().executor()), inodes_(core.world().executor()) {}
 
   using Name = std::pair<InodeId, std::string>;  // a name in a directory
   // Lock names before inodes.
@@ -28,7 +27,7 @@ class ObjectLocks {
     KeyedLocks<InodeId>::Holds inodes;
   };
   Task<Result<void>> lock_names(std::vector<Name> names, Held& held, TimePoint deadline);
-  // First waits until all sessions have reported their leases to this leader.
+  // The leader must know all their holders (Unreported), or a commit that a recall needs could queue behind the caller.
   Task<Result<void>> lock_inodes(std::vector<InodeId> inodes, Held& held, TimePoint deadline);
   // The inode that a locked name refers to. Only fails if the log does. For other errors it returns no inode: the
   // machine reports the right error when the command is applied.
@@ -36,7 +35,6 @@ class ObjectLocks {
 
  private:
   MasterCore& core_;
-  Sessions& sessions_;
   KeyedLocks<Name> names_;
   KeyedLocks<InodeId> inodes_;
 };

@@ -1,6 +1,7 @@
 # Sessions of clients, recalls of their leases, and requests that wait for locks.
 cairn_library(master_sessions
   SOURCES
+    footprints.cc
     lapses.cc
     lock_requests.cc
     name_turns.cc

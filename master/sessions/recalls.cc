@@ -294,9 +294,9 @@ std::map<InodeId, SessionId> Recalls::page_slots() const {
   return slots;
 }
 
-void Recalls::go_on(SessionId session, InodeId inode) {
+void Recalls::keep_page_slot(SessionId session, InodeId inode) {
   page_slots_.try_emplace(inode, session);
-  tasks_.spawn(ask_again(inode));
+  if (const std::optional<LeaseTable::Asked> asked = table_.take_back(session, inode)) tell({*asked});
 }
 
 Task<void> Recalls::ask_again(InodeId inode) {
@@ -351,6 +351,7 @@ uint32_t Recalls::grant_time(SessionId session) {
 }
 
 void Recalls::session_ended(SessionId session, bool by_itself) {
+  if (!by_itself && lingering_.contains(session)) return;  // two requests have ended it
   auto known = told_.find(session);
   TimePoint until{};
   Causes::Name name = known != told_.end() && known->second->name ? known->second->name : name_of(session);
@@ -372,6 +373,7 @@ void Recalls::end_leases(SessionId session, Causes::Name name) {
   const Causes::Scope cause(core_.world().executor().causes(), recall_ended(std::move(name), TimePoint()));
   for (ChangeId change : table_.end_session(session))
     complete(change);
+  hooks_.leases_ended(session);
   lowered_.notify_all();
 }
 

@@ -41,6 +41,8 @@ class Recalls {
     // Whether all sessions that may trust leases have reported them to this leader. Until then, unanswered recalls do
     // not end a session, because it may first have to commit something, which waits for these reports.
     std::function<bool()> all_known;
+    // The session has ended, and trusts no lease any more.
+    std::function<void(SessionId)> leases_ended;
   };
   // Sessions that have not lapsed get their full time, because they may trust leases from the previous leader.
   void start(Hooks hooks);
@@ -110,9 +112,11 @@ class Recalls {
   Task<Result<void>> wait_page_slot(SessionId session, InodeId inode, TimePoint deadline);
   // The page slots that are in use.
   std::map<InodeId, SessionId> page_slots() const;
-  // For a new leader: the session had the page slot when the previous leader died. It keeps the slot, and the inode is
-  // recalled from all sessions again, so that no other one writes before this one has answered.
-  void go_on(SessionId session, InodeId inode);
+  // For a new leader: the session had the page slot when the previous leader died. Its lease is recalled again, so it
+  // keeps the slot until it answers.
+  void keep_page_slot(SessionId session, InodeId inode);
+  // Starts to recall such an inode from all sessions. The leader must know all of its holders.
+  void recall_again(InodeId inode) { tasks_.spawn(ask_again(inode)); }
   // Makes the other sessions drop the attributes of these inodes, after a change that did not recall them. Returns
   // immediately, and no request waits for the answers.
   void invalidate(SessionId by, std::vector<InodeId> inodes);

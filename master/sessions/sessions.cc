@@ -33,15 +33,16 @@ bool has_cold_data(const Machine& machine) {
 }
 }  // namespace
 
-Sessions::Kept::Kept(MasterCore& core, LeaseTableOptions limits, Duration grace)
+Sessions::Kept::Kept(MasterCore& core, LeaseTableOptions limits, Duration grace, FootprintOptions footprint_options)
     : large_(std::make_unique<LargeTables>(limits).release(), FreeOnPool{core.pools().background.get()}),
       leases(large_->leases),
       open_files(large_->open_files),
       unheld(leases, [this](SessionId session) { return !unreported.contains(session); }),
       turns(core),
       recalls(core, leases),
+      footprints(core, leases, open_files, recalls, footprint_options),
       lapses(core, leases, recalls, grace),
-      unreported(core, lapses),
+      unreported(core, leases, footprints, lapses),
       locks(core, recalls, lapses),
       writers(core) {}
 
@@ -63,6 +64,7 @@ uint64_t Sessions::now_ms() const {
 void Sessions::start(std::function<void(std::string)> record_event) {
   for (const SessionEntry& entry : core_.machine().sessions()) {
     if (entry.session.ended) continue;
+    kept_.footprints.begin_session(entry.id);
     if (const std::optional<SessionOwner>& owner = entry.session.owner) {
       owners_[entry.id] = {.certificate = owner->certificate, .peer = owner->peer, .role = PeerRole{owner->role}};
     } else if (!entry.session.mountpoint.empty()) {
@@ -74,9 +76,10 @@ void Sessions::start(std::function<void(std::string)> record_event) {
   kept_.recalls.start({.fence = [this](SessionId session) { return fence(session); },
                        .lapse = [this](SessionId session) { return kept_.lapses.lapse_instead_of_ending(session); },
                        .need = [this](SessionId session, InodeId inode) { kept_.lapses.need_inode(session, inode); },
-                       .all_known = [this] { return kept_.unreported.only_lapsed(); }});
+                       .all_known = [this] { return kept_.unreported.only_lapsed(); },
+                       .leases_ended = [this](SessionId session) { has_claimed(session); }});
   const auto fell_silent = [this](SessionId session) {
-    kept_.unreported.look_again();
+    kept_.unreported.fell_silent(session);
     kept_.locks.drop_waits(session);
     continue_page_writes();
   };
@@ -105,6 +108,7 @@ Task<void> Sessions::run() {
     kept_.unheld.expire(now_ms());
     kept_.offers.expire(now_ms());
     kept_.turns.expire();
+    kept_.footprints.tend([this](SessionId session) { return has_said(session); });
     TimePoint now = core_.world().clock().now();
     if (now - planned > kStall) {
       log_warning("master.stalled", "ms={}", (now - planned) / std::chrono::milliseconds(1));
@@ -131,6 +135,7 @@ Task<void> Sessions::run() {
 }
 
 void Sessions::forget(SessionId session, bool by_itself) {
+  kept_.footprints.end_session(session);
   kept_.open_files.end_session(session);
   kept_.lapses.forget(session);
   kept_.recalls.session_ended(session, by_itself);
@@ -145,7 +150,6 @@ void Sessions::forget(SessionId session, bool by_itself) {
   unaware_.erase(session);
   restarts_.forget(session);
   activity_.forget(session);
-  has_claimed(session);
 }
 
 void Sessions::has_claimed(SessionId session) {
@@ -153,10 +157,15 @@ void Sessions::has_claimed(SessionId session) {
   continue_page_writes();
 }
 
+// Pages of these inodes were being written. Their commits recall nothing, so all holders are asked again first.
 void Sessions::continue_page_writes() {
-  if (writing_.empty() || !kept_.unreported.only_lapsed()) return;
-  for (auto [writer, inode] : std::exchange(writing_, {}))
-    kept_.recalls.go_on(writer, inode);
+  for (const InodeId inode : std::exchange(writing_, {})) {
+    if (kept_.unreported.knows(inode, InodeUse::kChange)) {
+      kept_.recalls.recall_again(inode);
+    } else {
+      writing_.insert(inode);
+    }
+  }
 }
 
 Task<Result<void>> Sessions::end(SessionId session) {
@@ -244,8 +253,10 @@ bool Sessions::may_start_journal(SessionId session) const {
   return takes_journals(session) && !*core_.machine().read(ReadMode::kMemoryOnly, restricts);
 }
 
-Task<Result<void>> Sessions::wait_known(SessionId session, TimePoint deadline) {
-  Result<void> able = co_await wait_reclaimed(deadline);
+Task<Result<void>> Sessions::wait_known(SessionId session, InodeId inode, InodeUse use, TimePoint deadline) {
+  Result<void> able;
+  if (!has_said(session)) able = co_await wait_said(session, deadline);
+  if (able && !kept_.unreported.knows(inode, use)) able = co_await kept_.unreported.wait_known(inode, use, deadline);
   if (able) able = check(session);
   co_return able;
 }
@@ -298,6 +309,7 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request,
     kept_.lapses.need(*kept_.lapses.silent().begin(), "the cluster had too many sessions");
   Result<OpenSessionReply> reply = co_await core_.propose_for<OpenSessionReply>(std::move(command));
   if (!reply) co_return reply;
+  kept_.footprints.begin_session(reply->session);
   (void)arrived(reply->session, *connection);
   reply->duration_ms = kept_.recalls.grant_time(reply->session);
   if (request.sends_origins) co_await log_owner(reply->session);  // mounts before 0.6.0 never lapse
@@ -370,7 +382,9 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
     }
     for (const HeldLease& held : request.leases) {
       if (held.exclusive) kept_.unheld.taken(held.inode);
-      if (held.writing) writing_.emplace(request.session, held.inode);
+      if (!held.writing) continue;
+      kept_.recalls.keep_page_slot(request.session, held.inode);
+      writing_.insert(held.inode);
     }
     unclaimed = request.more;
     if (!unclaimed) has_claimed(request.session);

@@ -23,6 +23,7 @@
 #include "master/leases/open_files.h"
 #include "master/leases/unheld_files.h"
 #include "master/nearness/nearness.h"
+#include "master/sessions/footprints.h"
 #include "master/sessions/lapses.h"
 #include "master/sessions/lock_requests.h"
 #include "master/sessions/name_turns.h"
@@ -38,7 +39,7 @@ class Sessions {
   // What is known of sessions apart from the log.
   struct Kept {
     // `grace`: as for Lapses.
-    Kept(MasterCore& core, LeaseTableOptions limits, Duration grace);
+    Kept(MasterCore& core, LeaseTableOptions limits, Duration grace, FootprintOptions footprint_options);
 
    private:
     // Freeing millions of entries on the loop would delay the election that ends the term.
@@ -61,6 +62,7 @@ class Sessions {
     DirectoryOffers offers;
     NameTurns turns;
     Recalls recalls;
+    Footprints footprints;
     Lapses lapses;
     Unreported unreported;
     LockRequests locks;
@@ -97,8 +99,8 @@ class Sessions {
   const Unreported& unreported() const { return kept_.unreported; }
   bool all_reclaimed() const { return kept_.unreported.empty(); }
   Task<Result<void>> wait_reclaimed(TimePoint deadline) { return kept_.unreported.wait_empty(deadline); }
-  // Likewise, and then check().
-  Task<Result<void>> wait_known(SessionId session, TimePoint deadline);
+  // Waits for the session's own report, and for those that matter for this use of the inode. Then calls check().
+  Task<Result<void>> wait_known(SessionId session, InodeId inode, InodeUse use, TimePoint deadline);
   bool has_said(SessionId session) const { return !kept_.unreported.contains(session); }
   Task<Result<void>> wait_said(SessionId session, TimePoint deadline) {
     return kept_.unreported.wait_for(session, deadline);
@@ -128,9 +130,6 @@ class Sessions {
   const std::set<SessionId>& without_origins() const { return without_origins_; }
   // Its journals can be logged: every master of the group can apply them.
   bool takes_journals(SessionId session) const;
-  // Like all_reclaimed(), but only for sessions that keep a journal, which may have changed names without asking.
-  bool journals_known() const { return kept_.unreported.journals_known(); }
-  Task<Result<void>> wait_journals_known(TimePoint deadline) { return kept_.unreported.wait_journals_known(deadline); }
 
   // Called when this process did not run for a while: timeouts for others must begin again.
   void on_stalled(std::function<void()> callback) { stalled_ = std::move(callback); }
@@ -164,7 +163,7 @@ class Sessions {
   std::set<SessionId> older_mounts_;                 // have not said that they read parts
   std::set<SessionId> ignoring_rates_;
   std::set<SessionId> without_origins_;
-  std::set<std::pair<SessionId, InodeId>> writing_;  // HeldLease::writing; handled when all sessions have reported
+  std::set<InodeId> writing_;  // HeldLease::writing; until all holders of the inode are known
   struct Renewal {
     SessionId session;
     Promise<void> promise;

@@ -16,6 +16,7 @@ cairn_library(random_workload
     faults/passing_trouble.cc
     faults/table_damage.cc
     file_model.cc
+    footprint_check.cc
     hidden_names.cc
     kernel_choices.cc
     kernel_content.cc
@@ -227,6 +228,8 @@ cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 40 LONG 60
 cairn_seeds_test(sim_kernel_sync_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LONG 100 ARGS --kernel --sync-names)
 # An answer to GETATTR extends a file, while the kernel waits for a READ to apply a smaller size.
 cairn_seeds_test(sim_kernel_tail_seed PROGRAM cairn_sim SEED 420059 COUNT 1 ARGS --kernel --faults none)
+# The leader dies together with a mount, or while one is cut off or stopped.
+cairn_seeds_test(sim_elections_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --kernel --elections)
 # Their processes die at random messages, and are replaced.
 cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 40 ARGS --kernel --restarts --sync-names --faults none)
 cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 LONG 30 ARGS --kernel --restarts)

@@ -33,6 +33,7 @@ constexpr Duration kFreedWithin = 60s;   // files without a name: the session of
 SimClusterOptions kernel_cluster_options(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster;
   cluster.master.begin_finalized = !options.unfinalized;
+  cluster.master.footprints = footprints_of(seed, options);
   cluster.server.store.hard_disk = has_hard_disks(seed);
   maybe_compress(seed, cluster.server.store);
   std::unique_ptr<Random> random = make_seeded_random(seed ^ 0x4e12);
@@ -78,22 +79,26 @@ KernelRun::KernelRun(uint64_t seed, const WorkloadOptions& options)
       inotify_(seed % 4 < 2 ? InotifyMode::kWatched : InotifyMode::kAll),
       random_(make_seeded_random(seed)),
       settings_(kernel_settings(seed)),
-      cluster_(seed, [&] {
-        SimClusterOptions cluster = kernel_cluster_options(seed, options);
-        if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
-        cluster.on_mount = [this](size_t mount, World& world, FileSystem& fs) {
-          SimWatchdog* watchdog = options_.restarts ? &watchdogs_[mount] : nullptr;
-          if (mounted_[mount].life == 0) mounted_[mount].life = ++lives_;
-          auto process = std::make_unique<KernelMount>(world, fs, *kernel(mount), watchdog, false,
-                                                       options_.inotify ? inotify_ : InotifyMode::kOff);
-          if (!watchdog || watchdog->process_lives()) mounted_[mount].process = process.get();
-          mounted_[mount].served_at = now();
-          return process;
-        };
-        if (options.restarts)
-          cluster.before_mount = [this](size_t mount, ClientOptions& client) { watchdogs_[mount].prepare(client); };
-        return cluster;
-      }()) {
+      cluster_(seed,
+               [&] {
+                 SimClusterOptions cluster = kernel_cluster_options(seed, options);
+                 if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
+                 cluster.on_mount = [this](size_t mount, World& world, FileSystem& fs) {
+                   SimWatchdog* watchdog = options_.restarts ? &watchdogs_[mount] : nullptr;
+                   if (mounted_[mount].life == 0) mounted_[mount].life = ++lives_;
+                   auto process = std::make_unique<KernelMount>(world, fs, *kernel(mount), watchdog, false,
+                                                                options_.inotify ? inotify_ : InotifyMode::kOff);
+                   if (!watchdog || watchdog->process_lives()) mounted_[mount].process = process.get();
+                   mounted_[mount].served_at = now();
+                   return process;
+                 };
+                 if (options.restarts)
+                   cluster.before_mount = [this](size_t mount, ClientOptions& client) {
+                     watchdogs_[mount].prepare(client);
+                   };
+                 return cluster;
+               }()),
+      footprints_(cluster_, footprints_of(seed, options).shift) {
   for (size_t folder = 0; folder < kKernelFolders; ++folder) {
     for (size_t name = 0; name < kKernelNames; ++name)
       slots_.push_back({.folder = folder, .name = std::string(1, static_cast<char>('a' + name))});
@@ -165,6 +170,10 @@ void KernelRun::watch_session(size_t mount) {
     fail(fmt::format("mount{} has lost its session, although it was healthy", mount));
 }
 
+void KernelRun::watch_footprints() {
+  if (const std::string failure = footprints_.check(); !failure.empty()) fail(failure);
+}
+
 void KernelRun::watch() {
   for (size_t mount = 0; mount < mounted_.size(); ++mount) {
     const Mounted& mounted = mounted_[mount];
@@ -199,6 +208,7 @@ bool KernelRun::run_for(Duration duration) {
     TimePoint until = std::min(end, now() + 1s);
     if (!later_.empty()) until = std::min(until, std::max(later_.begin()->first, now()));
     auto stop = [this] {
+      if (options_.elections) watch_footprints();
       return failed() || std::ranges::any_of(mounted_, [this](const Mounted& mounted) {
                auto mount = static_cast<size_t>(&mounted - mounted_.data());
                return mounted.stopped && !cluster_.mount_node(mount).paused() && kernel(mount) &&
@@ -290,12 +300,13 @@ std::string KernelRun::at_end() {
       settings_.parallel_dirops, settings_.direct_mmap, settings_.readdirplus, settings_.checks_setattr,
       settings_.evicts_one_in, settings_.clears_tail));
   if (!prepare()) return "the directories could not be prepared";
+  if (options_.elections) cluster_.simulator().run_for(1500ms);  // until the sessions have footprints
   TimePoint deadline = now() + kEnd;
   bool first = true;
   while ((first || work_left()) && !failed()) {
     first = false;
     run_for(some(500ms));
-    if (!failed() && options_.faults != 0) next_fault();
+    if (!failed() && options_.faults != 0) options_.elections ? next_election() : next_fault();
     if (now() > deadline) fail("the workers have not ended after 600 s");
   }
   if (options_.inotify) check_last_events();
@@ -487,6 +498,28 @@ Duration KernelRun::vary_lapse(Duration duration) {
     later(1s, [this, leader] { cluster_.start_master(leader); });
   });
   return duration;
+}
+
+// A mount that returns soon keeps its session, so nothing may conflict with its report. One that is cut off for long
+// still answers from its cache while the new leader works.
+void KernelRun::next_election() {
+  const std::optional<size_t> leader = cluster_.leading_master();
+  const size_t mount = random_->below(cluster_.mounts());
+  if (now() < calm_at_ + quiet_time_ || dead_sessions_.need_calm(now()) || !leader) return;
+  if (!mounted_[mount].process || !cluster_.mount_node(mount).running()) return;
+  quiet_time_ = kReconnect + some(1s);
+  constexpr std::array<uint32_t, 8> kKinds = {0,          kKillMount, kPause,     kPause,
+                                              kPartition, kPartition, kPartition, kPartition};
+  const uint32_t kind = kKinds[random_->below(kKinds.size())];
+  const Duration duration = random_->chance(3, 4) ? 2s + some(kShort - 2s) : 6s + some(16s);
+  ++result_.faults;
+  tell(fmt::format("fault: kill-master{} and {} (mount{}, {} ms)", *leader, fault_names(kind), mount, duration / 1ms));
+  if (kind == kKillMount) crash_mount(mount);
+  if (kind == kPause) stop_mount(mount, duration);
+  if (kind == kPartition) cut_mount(mount, duration);
+  master_changes();
+  cluster_.master(*leader).crash(Crash::kProcess);
+  later(some(1s), [this, master = *leader] { cluster_.start_master(master); });
 }
 
 // One fault at a time, with a pause to recover.

@@ -20,6 +20,7 @@
 
 #include "tests/sim/cold_user.h"
 #include "tests/sim/faults/dead_sessions.h"
+#include "tests/sim/footprint_check.h"
 #include "tests/sim/kernel_history.h"
 #include "tests/sim/lock_history.h"
 #include "tests/sim/loss_witness.h"
@@ -103,6 +104,8 @@ class KernelRun {
   TimePoint now() { return cluster_.simulator().now(); }
   Duration some(Duration most);
   void next_fault();
+  void next_election();
+  void watch_footprints();
   std::optional<Duration> fate(size_t mount);
   void crash_mount(size_t mount);
   Duration silence_mount(size_t mount, Duration duration);
@@ -216,6 +219,7 @@ class KernelRun {
   uint64_t dies_one_in_ = 0;
   bool has_list_ = false;  // a process that dies would take the request for the list along
   SimCluster cluster_;
+  FootprintCheck footprints_;
   std::optional<ColdUser> cold_;
   std::vector<Slot> slots_;
   std::map<uint64_t, FileHistoryPtr> files_;

@@ -85,6 +85,7 @@ struct WorkloadOptions {
   bool inotify = false;                         // with `changes` and kernels: the mounts replay them
   bool changes = false;                         // keep a list of changes, and check it
   bool restarts = false;                        // with kernels: the mounts' processes die often, and are replaced
+  bool elections = false;                       // with kernels: all faults are elections, mostly with an absent mount
   bool unfinalized = false;                     // the cluster keeps the rules of the previous release
   Duration bound{};                             // with kernels: limit for each call; zero: allows for faults
   std::function<void(std::string_view)> story;  // receives a line for each operation and fault

@@ -43,6 +43,7 @@ struct Arguments {
   bool recovery = false;
   bool silence = false;
   bool restarts = false;
+  bool elections = false;
   bool unfinalized = false;
   double bound = 0;
 };
@@ -103,7 +104,7 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
                arguments.names        ? "--names "
                : arguments.sync_names ? "--sync-names "
                                       : "",
-               arguments.restarts ? "--restarts " : "",
+               std::string(arguments.restarts ? "--restarts " : "") + (arguments.elections ? "--elections " : ""),
                arguments.inotify   ? "--inotify "
                : arguments.changes ? "--changes "
                                    : "",
@@ -146,6 +147,8 @@ int run(int argc, char** argv) {
   app.add_flag("--names", arguments.names, "Mounts change names locally, and report to the masters afterwards");
   app.add_flag("--sync-names", arguments.sync_names, "With --kernel, which implies --names: turn that off");
   app.add_flag("--restarts", arguments.restarts, "With --kernel: replace the mounts' processes at random messages");
+  app.add_flag("--elections", arguments.elections, "With --kernel: the leader dies while a mount is absent")
+      ->needs("--kernel");
   app.add_flag("--changes", arguments.changes, "Keep a list of changes, and compare it with the tree");
   app.add_flag("--inotify", arguments.inotify, "With --kernel: like --changes, and mounts replay them as events");
   app.add_flag("--copies", arguments.copies, "Also copy files to one another, without moving data");
@@ -170,6 +173,7 @@ int run(int argc, char** argv) {
   options.inotify = arguments.inotify;
   options.names = arguments.names || (arguments.kernel && !arguments.sync_names);
   options.restarts = arguments.restarts;
+  options.elections = arguments.elections;
   options.unfinalized = arguments.unfinalized;
   options.bound = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(arguments.bound));
   if (arguments.story || arguments.events) {

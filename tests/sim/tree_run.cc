@@ -9,6 +9,7 @@
 #include "tests/sim/change_follower.h"
 #include "tests/sim/clone_user.h"
 #include "tests/sim/cold_user.h"
+#include "tests/sim/footprint_check.h"
 #include "tests/sim/hidden_names.h"
 #include "tests/sim/random_workload.h"
 #include "tests/sim/tree_writer.h"
@@ -96,6 +97,7 @@ class TreeRun {
   static SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
     SimClusterOptions cluster;
     cluster.master.begin_finalized = !options.unfinalized;
+    cluster.master.footprints = footprints_of(seed, options);
     cluster.server.store.hard_disk = has_hard_disks(seed);
     maybe_compress(seed, cluster.server.store);
     cluster.master.snapshot_lock_max = kRunMax;

@@ -72,6 +72,7 @@ Reply apply_command(Transaction& tx, const RenewSessions& renew);
 Reply apply_command(Transaction& tx, const EndSession& end);
 Reply apply_command(Transaction& tx, const SetSessionOwner& set);
 Reply apply_command(Transaction& tx, const SetLapsed& set);
+Reply apply_command(Transaction& tx, const SetFootprint& set);
 Reply apply_command(Transaction& tx, const RegisterServer& server);
 Reply apply_command(Transaction& tx, const RemoveServer& server);
 Reply apply_command(Transaction& tx, const BeginRaise& raise);

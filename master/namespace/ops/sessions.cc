@@ -88,6 +88,11 @@ Reply apply_command(Transaction& tx, const SetLapsed& set) {
   return ReplyBody{EmptyReply{}};
 }
 
+Reply apply_command(Transaction& tx, const SetFootprint& set) {
+  if (tx.is_alive(set.session)) tx.put(keys::footprint(set.session), set.record);
+  return ReplyBody{EmptyReply{}};
+}
+
 Reply apply_command(Transaction& tx, const Tick& tick) {
   TickReply reply;
   std::optional<ClusterRecord> cluster = tx.cluster();

@@ -158,6 +158,7 @@ bool end_session_step(Transaction& tx, WorkRecord& work, uint32_t& budget) {
   }
   if (!release_orphans_step(tx, work.session, work.cut.first_index, budget)) return false;
   if (!drop_grants(tx, work, budget)) return false;
+  if (tx.counters().level != 0) tx.erase(keys::footprint(work.session));
   if (std::optional<SessionRecord> session = tx.session(work.session)) {
     session->cleaned = true;
     tx.put_session(work.session, std::move(*session));

@@ -9,6 +9,7 @@
 #include "tests/sim/cold_user.h"
 #include "tests/sim/damaged_block.h"
 #include "tests/sim/faults/late_return.h"
+#include "tests/sim/footprint_check.h"
 
 namespace cairn {
 
@@ -24,6 +25,7 @@ constexpr Duration kChangeEnds = 120s;  // without other faults
 SimClusterOptions cluster_for_faults(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster;
   cluster.master.begin_finalized = !options.unfinalized;
+  cluster.master.footprints = footprints_of(seed, options);
   const std::unique_ptr<Random> random = make_seeded_random(seed ^ 0x5eed);
   cluster.mounts = 1 + random->below(2);
   cluster.simulator.latency_max = std::chrono::microseconds(100 + random->below(4000));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/sim/sim_names.h"
+#include "tests/sim/footprint_check.h"
 #include "tests/sim/sleep_on.h"
 
 namespace cairn::rule_sim {
@@ -13,6 +14,7 @@ namespace {
 SimClusterOptions scene_options(uint64_t seed, const WorkloadOptions& options, Random& random) {
   SimClusterOptions cluster;
   cluster.master.begin_finalized = !options.unfinalized;
+  cluster.master.footprints = footprints_of(seed, options);
   cluster.server.store.hard_disk = has_hard_disks(seed);
   // Three masters take three times as long.
   const size_t masters = random.chance(1, 5) ? 3 : 1;

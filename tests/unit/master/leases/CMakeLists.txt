@@ -2,6 +2,7 @@ cairn_test(master_leases_test
   SOURCES
     directory_offers_test.cc
     directory_turns_test.cc
+    footprint_test.cc
     lease_table_random_test.cc
     lease_table_test.cc
     open_files_test.cc

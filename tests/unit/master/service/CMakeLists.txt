@@ -5,6 +5,7 @@ cairn_test(master_service_test
     disk_warnings_test.cc
     expired_mounts_test.cc
     finalizer_test.cc
+    footprints_test.cc
     freeze_test.cc
     journals_random_test.cc
     journals_test.cc

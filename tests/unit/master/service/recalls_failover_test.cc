@@ -103,7 +103,11 @@ TEST_F(RecallsTest, AWrongClaimEndsItsSession) {
   ASSERT_TRUE(anna_.ask(RenewSessionRequest{.known_term = term, .leases = {{file, true}}}));
   Result<RenewSessionReply> claimed = bert_.ask(RenewSessionRequest{.known_term = term, .leases = {{file, true}}});
   EXPECT_TRUE(claimed.failed_with(ErrorCode::kSessionEnded));
-  EXPECT_TRUE(anna_.mutate(create("x")));
+  auto made = anna_.begin_mutation(create("x"));
+  EXPECT_FALSE(master_.done(made, seconds(1))) << "Bert may not have heard of his end";
+  for (int i = 0; i < 4 && !master_.done(made, seconds(1)); ++i)
+    ASSERT_TRUE(anna_.ask(RenewSessionRequest{.known_term = term}));
+  EXPECT_TRUE(made->has_value() && **made);
   EXPECT_TRUE(given(anna_.ask(WriteLeaseRequest{.inode = file})->lease));
 }
 
@@ -140,7 +144,8 @@ TEST_F(RecallsTest, AfterAFailoverASessionKeepsThePageSlot) {
   EXPECT_FALSE(master_.done(bert, milliseconds(200)));
   ASSERT_TRUE(anna_.mutate(CommitOp{.inode = file, .size_at_least = 77}));
   EXPECT_FALSE(bert->has_value());
-  anna_.answer(anna_.recalls().at(0).sequence);
+  for (const Recall& recall : anna_.recalls())
+    anna_.answer(recall.sequence);
   ASSERT_TRUE(master_.done(bert, milliseconds(500)));
   ASSERT_TRUE(**bert);
   EXPECT_EQ((**bert)->attributes.size, 77u);
