@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "tests/sim/footprint_check.h"
 #include "tests/sim/sleep_on.h"
 
 namespace cairn::silence {
@@ -31,7 +32,7 @@ Scene::Scene(uint64_t seed, const WorkloadOptions& options_in)
     : options(options_in),
       random(make_seeded_random(seed)),
       grace(random->chance(1, 8) ? Duration(30s) : MasterSettings().session_grace),
-      cluster(seed, cluster_options()) {
+      cluster(seed, cluster_options(seed)) {
   mounts.resize(cluster.mounts());
   for (size_t i = 0; i < mounts.size(); ++i) {
     watchdogs.emplace_back(cluster, i, [this, i]() -> std::optional<Duration> {
@@ -44,8 +45,9 @@ Scene::Scene(uint64_t seed, const WorkloadOptions& options_in)
   }
 }
 
-SimClusterOptions Scene::cluster_options() {
+SimClusterOptions Scene::cluster_options(uint64_t seed) {
   SimClusterOptions all{.mounts = 3 + random->below(2), .drift_ppm_max = kDriftPpmMax, .kernels = true};
+  all.master.footprints = footprints_of(seed, options);
   const size_t masters = random->chance(1, 3) ? 3 : 1;
   all.masters = options.masters != 0 ? options.masters : masters;
   all.master.begin_finalized = !options.unfinalized;

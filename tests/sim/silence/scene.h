@@ -90,7 +90,7 @@ class Scene {
   SimCluster cluster;
 
  private:
-  SimClusterOptions cluster_options();
+  SimClusterOptions cluster_options(uint64_t seed);
   void disturb(Duration time);
   void watch();
   void watch_session(size_t index);
