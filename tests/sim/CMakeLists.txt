@@ -140,6 +140,8 @@ cairn_test_program(cairn_sim SOURCES sim_main.cc
 cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 100 LONG 200 ARGS --masters 1)
 # With copies between files.
 cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 LONG 20 ARGS --copies)
+# After an upgrade, before 'cairn cluster finalize'.
+cairn_seeds_test(sim_unfinalized_seeds PROGRAM cairn_sim SEED 7001 COUNT 20 ARGS --copies --unfinalized)
 # With one, three and five masters.
 cairn_seeds_test(sim_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 70 LONG 130)
 # Only trouble that passes.
@@ -209,8 +211,8 @@ cairn_seeds_test(sim_operator_starved_drain_seed PROGRAM cairn_sim SEED 91000288
 cairn_seeds_test(sim_operator_parts_stay_seed PROGRAM cairn_sim SEED 91000499 COUNT 1 ARGS --survival --operator)
 # Recoveries of the metadata, with disks that return late.
 cairn_seeds_test(sim_recovery_seeds PROGRAM cairn_sim SEED 1 COUNT 60 LONG 300 ARGS --recovery)
-# A clone with goal 1 gets a private copy of a chunk with min_copies 2.
-cairn_seeds_test(sim_private_copy_seed PROGRAM cairn_sim SEED 89 COUNT 1 ARGS --recovery)
+# A clone with goal 1 gets a private copy of a chunk with min_copies 2, before the state has level 12.
+cairn_seeds_test(sim_private_copy_seed PROGRAM cairn_sim SEED 89 COUNT 1 ARGS --recovery --unfinalized)
 # The last backup is made while a writer's private copy has an id, but no record.
 cairn_seeds_test(sim_copy_during_backup_seed PROGRAM cairn_sim SEED 229 COUNT 1 ARGS --recovery)
 # A late replica has newer data, but the recorded sequence number, because its chunk was coded and decoded.

@@ -67,6 +67,16 @@ class Prepare(unittest.TestCase):
             finally:
                 process.kill()
 
+    def test_the_data_of_a_newer_release_ends_it_with_status_2(self):
+        """systemd does not start it again then."""
+        self.assertEqual(run("--prepare", "--init", *self.settings).returncode, 0)
+        with open(self.folder / "master/identity", "r+b") as identity:
+            identity.seek(8)
+            identity.write(b"\x02")
+        refused = run(*self.settings)
+        self.assertEqual(refused.returncode, 2, refused.stderr)
+        self.assertIn("has version 2", refused.stderr)
+
     def test_a_heartbeat_that_cannot_prevent_elections_is_reported(self):
         made = run("--prepare", "--init", *self.settings, "--set", "consensus.heartbeat=500ms")
         self.assertEqual(made.returncode, 0)
