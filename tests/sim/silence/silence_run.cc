@@ -118,6 +118,7 @@ class SilenceRun {
   void end_silence(size_t mount) {
     Scene::Mount& state = scene_.mounts[mount];
     if (scene_.now() + kSessionTime > state.silent_since + scene_.grace) state.may_lose = true;
+    if (shared_.may_write_pages(mount)) state.may_lose = true;  // its recall may be overdue before they are written
     if (mount != kChanger) job(mount).interrupt_need();
     shared_.draw_habits();
     scene_.end_silence(mount);
