@@ -225,8 +225,6 @@ void LeaseTable::ask_sharer(Change& change, ChangeId id, size_t index, SessionId
   if (holder == change.by || !change.told.insert({holder, 2 * index}).second) return;
   RecallKind kind = object.kind == RecallKind::kExclusive ? RecallKind::kContent : object.kind;
   Session& session = *find_session(holder);
-  // Otherwise frequent changes of one inode would keep a returning session from ever answering all recalls.
-  if (session.lapsed && recalled(holder, object.inode)) kind = RecallKind::kContent;
   if (session.lapsed) return defer(session, object.inode, kind, object.owner_changes);
   Recall& recall = add_pending(session, id, kind, object.inode);
   recall.name = object.name;

@@ -217,21 +217,6 @@ TEST_F(LapsesTest, AMountThatRenewsButAnswersNoRecallLosesItsSession) {
   EXPECT_FALSE(lives(anna_));
 }
 
-TEST_F(LapsesTest, ConstantChangesDoNotKeepAReturnedMountWaiting) {
-  ASSERT_TRUE(reads(anna_, file_));
-  fall_silent();
-  ASSERT_TRUE(bert_.mutate(SetAttributesOp{.inode = file_, .mode = 0600}));
-  const auto renewed = anna_.begin(renewal(anna_));
-  master_.simulator().run_for(100ms);
-  for (uint32_t mode : {0601U, 0602U}) {
-    const uint64_t recall = anna_.recalls().at(0).sequence;
-    ASSERT_TRUE(bert_.mutate(SetAttributesOp{.inode = file_, .mode = mode}));
-    anna_.answer(recall);
-  }
-  ASSERT_TRUE(succeeds_soon(renewed));
-  EXPECT_EQ(renewed->value()->duration_ms, 3000U);
-}
-
 TEST_F(LapsesTest, AReturningMountReportsAnOpenFileWithoutWaitingForItsWriter) {
   ASSERT_TRUE(reads(anna_, file_));
   fall_silent();
