@@ -10,7 +10,7 @@ namespace {
 constexpr size_t kMarkedMax = 100'000;
 
 // A server must not be dead before it is gone, so a short repair_delay also limits `gone_after`.
-Patience patience_of(const ChunkOptions& options) {
+SilenceLimits patience_of(const ChunkOptions& options) {
   return {.silent_after = std::chrono::milliseconds(options.server_dead_ms),
           .gone_after = std::chrono::milliseconds(std::min(options.server_gone_ms, options.repair_delay_ms)),
           .dead_after = std::chrono::milliseconds(options.repair_delay_ms)};

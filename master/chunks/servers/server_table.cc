@@ -52,7 +52,7 @@ uint64_t free_on_one_disk(const SpaceReport& space) {
 }
 }  // namespace
 
-ServerTable::ServerTable(World& world, ServerConnections& connections, Nearness& nearness, Patience patience)
+ServerTable::ServerTable(World& world, ServerConnections& connections, Nearness& nearness, SilenceLimits patience)
     : world_(world), connections_(connections), nearness_(nearness), patience_(patience) {}
 
 void ServerTable::registered(const RegisterServerRequest& request) {

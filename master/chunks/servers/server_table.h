@@ -61,7 +61,7 @@ struct LiveServer {
 
 // How long a server may be silent. A restarted process returns before `gone_after`, most rebooted machines before
 // `dead_after`.
-struct Patience {
+struct SilenceLimits {
   Duration silent_after{};  // after this, it is not used, and readers try others first
   Duration gone_after{};    // after this, its chunks are copied if a single other copy is left
   Duration dead_after{};    // after this, all its chunks are copied
@@ -70,7 +70,7 @@ struct Patience {
 class ServerTable {
  public:
   // Keeps the servers' places in `nearness` up to date.
-  ServerTable(World& world, ServerConnections& connections, Nearness& nearness, Patience patience);
+  ServerTable(World& world, ServerConnections& connections, Nearness& nearness, SilenceLimits patience);
 
   // The server has registered. It is known from now on, and alive unless it is unreachable.
   void registered(const RegisterServerRequest& request);
@@ -136,7 +136,7 @@ class ServerTable {
   World& world_;
   ServerConnections& connections_;
   Nearness& nearness_;
-  Patience patience_;
+  SilenceLimits patience_;
   bool cut_off_ = false;
   std::vector<std::string> labels_;
   std::map<ServerId, LiveServer> servers_;
