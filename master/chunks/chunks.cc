@@ -229,11 +229,21 @@ Task<std::pair<uint64_t, uint64_t>> Chunks::space(Goal goal, uint8_t min_copies)
 Task<Result<void>> Chunks::place(SessionId session, GrantChunksOp& op) {
   const WriterWaits::Work work(parts_->room.writer_waits, session);
   const Result<void> placed = co_await parts_->new_chunks.place(op);
+  if (placed.failed_with(ErrorCode::kTooFewReplicas) && !waits_for_room(placed.error()))
+    parts_->room.writer_waits.note_outage(session);
   co_return placed;
 }
 
 bool Chunks::keeps_waiting(SessionId session) const {
-  return parts_->room.writer_waits.waits(session);
+  return parts_->room.writer_waits.waits(session) || lacks_servers_for(session);
+}
+
+// A writer reports servers that hang only when its request to them has timed out, which can outlast its session.
+bool Chunks::lacks_servers_for(SessionId session) const {
+  const ChunkRoom& room = parts_->room;
+  const size_t needed = room.least_copies(room.core.machine().cluster().default_min_copies);
+  const bool has_too_few = room.servers.alive_count() < std::min(needed, room.servers.ids().size());
+  return has_too_few || room.writer_waits.waits_for_servers(session);
 }
 
 Task<Result<DecodeChunkReply>> Chunks::decode(DecodeChunkRequest request) {
@@ -258,7 +268,8 @@ Task<Result<OpenChunkReply>> Chunks::open_for_writing(OpenChunkRequest request) 
   for (int attempt = 0;; ++attempt) {
     Result<OpenChunkReply> reply = co_await try_open(request, &open);
     if (reply) co_return reply;
-    const Error error = co_await parts_->new_chunks.refuse(reply.error(), request.inode, request.index);
+    const Error error =
+        co_await parts_->new_chunks.refuse(reply.error(), request.session, request.inode, request.index);
     if (waits_for_room(error)) parts_->room.writer_waits.note(request.session);
     // Meanwhile the chunk became shared or was replaced, or a version bump that the previous leader had begun for
     // another session was completed, so that the chunk is open for that one.

@@ -45,8 +45,10 @@ class Chunks {
   // servers are full and space is being freed, waits up to 3 s, and then fails with room_is_being_freed()
   // (room_hint.h). kNoSpace if no space is being freed; kTooFewReplicas if fewer than min_copies servers are alive.
   Task<Result<void>> place(SessionId session, GrantChunksOp& op);
-  // Whether the session's writes wait for copies of a chunk, or for free space (WriterWaits).
+  // Whether the session's writes wait for copies of a chunk, for free space, or for chunkservers (WriterWaits).
   bool keeps_waiting(SessionId session) const;
+  // Whether they wait for chunkservers that this leader misses, too, or too few are up for any writer.
+  bool lacks_servers_for(SessionId session) const;
   // See Decodings.
   Task<Result<DecodeChunkReply>> decode(DecodeChunkRequest request);
   // Adds addresses and a capability to a chunk that the state machine has granted to this session or opened for it, and

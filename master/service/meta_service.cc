@@ -54,6 +54,7 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
   sessions_.on_stalled([this] { chunks_.excuse_silence(); });
   recalls_.on_released([this](SessionId session, const auto& chunks) { chunks_.released(session, chunks); });
   recalls_.set_kept_waiting([this](SessionId session) { return chunks_.keeps_waiting(session); });
+  recalls_.set_in_outage([this](SessionId session) { return chunks_.lacks_servers_for(session); });
 }
 
 static InodeId committed_by(const MetaOp& op) {

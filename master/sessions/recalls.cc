@@ -336,6 +336,7 @@ void Recalls::allow_more_time(SessionId session) {
   const TimePoint now = core_.world().clock().now();
   const uint64_t oldest = told.asked.begin()->first;
   if (std::exchange(told.extended, oldest) != oldest) told.extended_since = now;
+  if (in_outage_ && in_outage_(session)) told.extended_since = now;
   if (now < told.extended_since + kMoreTimeMax) excuse(session, now);
 }
 

@@ -48,6 +48,8 @@ class Recalls {
   void start(Hooks hooks);
   // Whether the session cannot write back because it waits for this master. It then gets more time (allow_more_time).
   void set_kept_waiting(std::function<bool(SessionId)> kept_waiting) { kept_waiting_ = std::move(kept_waiting); }
+  // Whether it waits for chunkservers that are down. Its 10 minutes then begin again.
+  void set_in_outage(std::function<bool(SessionId)> in_outage) { in_outage_ = std::move(in_outage); }
 
   // Called with the chunks that a session releases in its answer to a recall, before another session gets the lease.
   using Released = std::function<void(SessionId, const std::vector<ReleasedChunk>&)>;
@@ -194,6 +196,7 @@ class Recalls {
   LeaseTable& table_;
   Hooks hooks_;
   std::function<bool(SessionId)> kept_waiting_;
+  std::function<bool(SessionId)> in_outage_;
   Released released_;
   std::unordered_map<SessionId, std::shared_ptr<Told>> told_;  // shared with the requests that wait for recalls
   std::set<SessionId> unanswered_;                             // sessions with unanswered recalls

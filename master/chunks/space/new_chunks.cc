@@ -53,16 +53,25 @@ bool NewChunks::room_comes(uint8_t min_copies) {
   return room_comes(can_write(room_.servers.view(), {.count_min = needed, .on_one_disk = true}).when);
 }
 
-Task<Error> NewChunks::refuse(Error error, InodeId inode, uint64_t index) {
+Task<Error> NewChunks::refuse(Error error, SessionId writer, InodeId inode, uint64_t index) {
   const bool lacks_room = lacks_room_for_copies(error);
   if (!lacks_room && error.code != ErrorCode::kTooFewReplicas) co_return error;
   auto ask = [inode, index](Machine& machine, ReadMode mode) { return machine.layout(inode, index, 1, mode); };
   const Result<std::vector<FileChunk>> layout = co_await room_.core.read(ask);
   const bool found = layout && !layout->empty() && layout->front().index == index;
-  if (found) note_refusal(layout->front().chunk.min_copies);
+  if (found) note_refusal(writer, layout->front().chunk);
   // If the chunk is gone, the next attempt finds out why.
   const bool waits = lacks_room && (!found || room_comes(when_writable(room_.servers, layout->front().chunk)));
   co_return waits ? room_is_being_freed() : error;
+}
+
+void NewChunks::note_refusal(SessionId writer, const ChunkRecord& chunk) {
+  note_refusal(chunk.min_copies);
+  if (!chunk.redundancy().is_readable()) return;
+  room_.writer_waits.note(writer);
+  const auto is_up = [this](ServerId server) { return room_.servers.alive(server); };
+  if (!chunk.redundancy(is_up).is_readable() || room_.servers.alive_count() < chunk.min_copies)
+    room_.writer_waits.note_outage(writer);
 }
 
 // If the space is here, the reports are late, or only the disks with the writer's chunk are full. Neither justifies

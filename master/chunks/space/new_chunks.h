@@ -24,9 +24,11 @@ class NewChunks {
   // should try again after pause(). `min_copies`: the writer's.
   bool room_comes(uint8_t min_copies);
   // The answer to a writer that could not open or decode this chunk of a file: `error`, or room_is_being_freed().
-  Task<Error> refuse(Error error, InodeId inode, uint64_t index);
+  Task<Error> refuse(Error error, SessionId writer, InodeId inode, uint64_t index);
   // A writer has found too few chunkservers for a chunk with this min_copies.
   void note_refusal(uint8_t min_copies) { refused_at_[min_copies] = room_.now(); }
+  // Likewise for an existing chunk. The writer then counts in WriterWaits, unless the chunk is lost.
+  void note_refusal(SessionId writer, const ChunkRecord& chunk);
   // When a writer last lacked space that the return of a chunkserver would not provide.
   TimePoint lacked_at() const { return lacked_at_; }
   Task<void> pause();

@@ -24,7 +24,7 @@ Task<void> Decodings::run(Key key, std::shared_ptr<Job> job) {
   const auto [session, inode, index] = key;
   Result<void> done = co_await make_copies(session, inode, index);
   if (!done) {
-    const Error error = co_await new_chunks_.refuse(done.error(), inode, index);
+    const Error error = co_await new_chunks_.refuse(done.error(), session, inode, index);
     done = error;
   }
   // The chunk was decoded, shared or removed meanwhile. Opening it deals with its new state.

@@ -76,7 +76,7 @@ Task<Result<OpenChunkReply>> FailedReplicas::replace_now(ReplicaFailedRequest re
   Result<Raises::Raised> raised =
       co_await raises_.raise(request.chunk, request.session, without, full, {}, request.synced_sequence);
   if (raised.failed_with(ErrorCode::kNoSpace) || raised.failed_with(ErrorCode::kTooFewReplicas))
-    new_chunks_.note_refusal(found->min_copies);
+    new_chunks_.note_refusal(request.session, *found);
   if (raised.failed_with(ErrorCode::kNoSpace)) {
     if (new_chunks_.room_comes(found->min_copies)) co_return room_is_being_freed();
     // The writer will give up its unwritten data. Some replicas may have accepted a part of it, but not on disk. Make

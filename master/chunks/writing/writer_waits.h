@@ -1,5 +1,5 @@
-// WriterWaits knows which sessions cannot write because they wait for the masters: for copies of a chunk, or for free
-// space. Such a session may be unable to answer a recall, and must not be ended for that.
+// WriterWaits knows which sessions cannot write because they wait for the masters: for copies of a chunk, for free
+// space, or for chunkservers. Such a session may be unable to answer a recall, and must not be ended for that.
 //
 // Event-loop thread only. Must outlive its Work objects.
 #pragma once
@@ -35,6 +35,13 @@ class WriterWaits {
   };
   // The session has had to wait just now, and will probably ask again.
   void note(SessionId session) { noted_[session] = clock_.now(); }
+  // Likewise, and the leader itself sees too few chunkservers for it.
+  void note_outage(SessionId session) { noted_[session] = in_outage_[session] = clock_.now(); }
+
+  bool waits_for_servers(SessionId session) const {
+    const auto noted = in_outage_.find(session);
+    return noted != in_outage_.end() && is_recent(noted->second);
+  }
 
   bool waits(SessionId session) const {
     if (const auto noted = noted_.find(session); noted != noted_.end() && is_recent(noted->second)) return true;
@@ -42,7 +49,9 @@ class WriterWaits {
     return std::any_of(begin, end, [this](const auto& work) { return is_long(work.second); });
   }
   void forget_old() {
-    std::erase_if(noted_, [this](const auto& noted) { return !is_recent(noted.second); });
+    const auto is_old = [this](const auto& noted) { return !is_recent(noted.second); };
+    std::erase_if(noted_, is_old);
+    std::erase_if(in_outage_, is_old);
   }
 
  private:
@@ -55,6 +64,7 @@ class WriterWaits {
   Clock& clock_;
   std::multimap<SessionId, TimePoint> working_;  // with the start of each Work
   std::map<SessionId, TimePoint> noted_;
+  std::map<SessionId, TimePoint> in_outage_;
 };
 
 }  // namespace cairn
