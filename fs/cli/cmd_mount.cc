@@ -105,6 +105,12 @@ int mount(const MountArguments& arguments) {
     const Result<void> taken = take_mount_option(options, "domain=" + std::string(domain));
     if (!taken) return complain("mount", taken.error().in("CAIRN_MOUNT_DOMAIN"), kExitUsage);
   }
+  // Programs before 0.7.0 ignore this, but would refuse the option.
+  if (const char* hard = std::getenv("CAIRN_MOUNT_HARD"); hard != nullptr && *hard != '\0') {
+    options.client.hard = std::string_view(hard) == "1";
+    if (!options.client.hard && std::string_view(hard) != "0")
+      return complain("mount: CAIRN_MOUNT_HARD must be 1 or 0", kExitUsage);
+  }
   for (const std::string& list : arguments.option_lists) {
     for (const std::string_view option : split_mount_options(list)) {
       Result<void> taken = take_mount_option(options, option);

@@ -214,6 +214,8 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
     Result<Duration> seconds = seconds_of(option);
     if (!seconds) return seconds.error();
     (option.starts_with("mount") ? mount.client.connect_timeout : mount.client.request_timeout) = *seconds;
+  } else if (option == "hard" || option == "soft") {
+    mount.client.hard = option == "hard";
   } else if (option == "mount_anyway" || option == "nomount_anyway") {
     mount.client.mount_anyway = option == "mount_anyway";
   } else if (option == "names=local" || option == "names=sync" || option == "dirsync") {

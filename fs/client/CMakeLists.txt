@@ -34,6 +34,7 @@ cairn_library(client
     data/chunk_writer.cc
     data/near_reads.cc
     data/part_reads.cc
+    data/patience.cc
     data/piece_checksums.cc
     data/replica_reader.cc
     data/replica_round.cc
@@ -94,6 +95,7 @@ cairn_library(client
     write/outside_changes.cc
     write/pending_attributes.cc
     write/sender.cc
+    write/servers_wait.cc
     write/unsent_writes.cc
     write/write_back.cc
     write/write_threads.cc

@@ -1,5 +1,6 @@
 #include "fs/client/client.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/namespace/operations.h"
@@ -10,6 +11,12 @@ namespace {
 constexpr Duration kTidyPeriod = std::chrono::milliseconds(500);
 constexpr uint32_t kLanesMax = 8;                                // together they fill 100 Gbit/s to one chunkserver
 constexpr Duration kSyncAgain = std::chrono::milliseconds(500);  // between two attempts of close() to sync
+constexpr Duration kTakeoverWait = std::chrono::seconds(2);      // then a hard mount serves signals meanwhile
+
+// How old an answer of the masters can be.
+Duration answer_age_max(const ClientOptions& options) {
+  return options.hard ? std::max(options.request_timeout, Patience::kAttemptMax) : options.request_timeout;
+}
 
 ClientOptions with_memory(ClientOptions options) {
   if (!options.memory) options.memory = std::make_shared<StateMemory>();
@@ -31,10 +38,10 @@ Client::Client(World& world_in, ClientOptions options_in)
       effects(memory),
       kernel_reset(world, memory, inodes, view, tasks),
       master(world, options),
-      leases(world, master, inodes, options.cache_entries, options.request_timeout),
-      gate(world),
+      leases(world, master, inodes, options.cache_entries, answer_age_max(options)),
+      gate(world, master.patience()),
       escrow(world, master, leases, gate),
-      locks(world, master, leases, options.request_timeout),
+      locks(world, master, leases),
       servers(world, Hello{.cluster = {}, .program = options.program}, std::min(options.threads, kLanesMax)),
       replicas(world, master, servers, options.reads_near),
       disk_cache(world, options.disk_cache),
@@ -53,7 +60,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       lost_files(world.clock(), inodes),
       snapshot_reads(world.clock(), options, master, handles),
       files(world, master, leases, inodes, view, for_writers, for_readers, tasks),
-      charges(world, master, leases, gate, escrow, inodes, names, view, files),
+      charges(master, leases, gate, escrow, inodes, names, view, files),
       small_files(
           for_readers, inodes, names, files, [this](Inode& inode) { return ops::open_early(*this, inode); },
           [this](InodeId id) { return ops::list_all(*this, id, true); }),
@@ -86,7 +93,7 @@ WriterShared Client::writer_dependencies() {
           .kept_bytes_max = options.write_buffer_bytes,
           .effects = effects,
           .ranges = ranges,
-          .request_timeout = options.request_timeout,
+          .patience = master.patience(),
           .learned = [this](const Attributes& attributes, const Lease& lease,
                             bool ours) { view.writer_heard(attributes, lease, ours); },
           .gave_up =
@@ -208,16 +215,45 @@ Task<Result<void>> Client::start() {
   }
   leases.start([this](Recall recall) { return recalls.handle(std::move(recall)); },
                [this](InodeId inode) { return recalls.forget_lease(inode); });
+  if (!takes_over || !options.hard) {
+    co_await begin(takes_over);
+    co_return Result<void>();
+  }
+  const TimePoint until = world.clock().now() + kTakeoverWait;
+  tasks.spawn(begin(takes_over));
+  if (!has_begun_) (void)co_await taken_over.wait_until(world.clock(), until);
+  is_taking_over_ = !has_begun_;
+  co_return Result<void>();
+}
+
+Task<void> Client::begin(bool takes_over) {
   if (takes_over) co_await takeover.resume();
   if (takes_over) closes.restore();
   orders.start();
   tasks.spawn(files.tell_closed());
   tasks.spawn(tidy_up());
   tasks.spawn(tell_access_times());
-  co_return Result<void>();
+  has_begun_ = true;
+  taken_over.notify_all();
+}
+
+Task<void> Client::wait_taken_over() {
+  while (is_taking_over_ && !has_begun_)
+    co_await taken_over.wait();
+}
+
+Task<bool> Client::wait_for_masters(RequestId request) {
+  Patience& patience = master.patience();
+  const TimePoint deadline = patience.deadline(request);
+  while (is_taking_over_ && !patience.is_over(deadline))
+    (void)co_await taken_over.wait_until(patience, deadline);
+  co_await master.wait_while_cut_off(deadline);
+  co_return !is_cut_off() && !patience.is_abandoned(request);
 }
 
 void Client::kernel_is_served() {
+  is_taking_over_ = false;
+  taken_over.notify_all();
   takeover.kernel_is_served();
   kernel_reset.kernel_is_served();
 }
@@ -288,6 +324,7 @@ Task<Result<void>> Client::set_acl(InodeId inode, AclKind kind, std::string valu
 Task<void> Client::set_subdir(InodeId directory) {
   if (directory == kRootInode) co_return;
   subdir = directory;
+  co_await wait_taken_over();
   (void)co_await ops::ask_listing(*this, directory, 0, 1, false);  // finds out whether it is exported
 }
 
@@ -331,10 +368,13 @@ Task<void> Client::tell_access_times() {
 // ---------------------------------------------------------------- shutdown
 
 void Client::callers_are_gone() {
-  if (unsynced().empty() && !journal.untold({})) master.set_closing(true);
+  soften();
+  if (!is_taking_over_ && unsynced().empty() && !journal.untold({})) master.set_closing(true);
 }
 
 Task<Result<void>> Client::close(TimePoint deadline) {
+  soften();
+  co_await wait_taken_over();
   // The last calls may have changed something. Access times alone are not worth a long wait.
   if (!unsynced().empty() || journal.untold({})) master.set_closing(false);
   takeover.kernel_is_served();  // or it never will be

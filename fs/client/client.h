@@ -128,8 +128,8 @@ class Client final : public FileSystem {
     return ops::opened_by_create(*this, inode, flags);
   }
   Task<void> release(HandleId handle) override { return ops::release(*this, handle); }
-  Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size) override {
-    return ops::read(*this, handle, offset, size);
+  Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size, RequestId request = 0) override {
+    return ops::read(*this, handle, offset, size, request);
   }
   Task<Result<Warmed>> warm(HandleId handle, uint64_t offset, WallTime began) override {
     return ops::warm(*this, handle, offset, began);
@@ -156,8 +156,8 @@ class Client final : public FileSystem {
                            RequestId request = 0) override {
     return ops::write(*this, handle, offset, std::move(data), std::move(wanted), request);
   }
-  Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data) override {
-    return ops::write_pages(*this, handle, offset, std::move(data));
+  Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data, RequestId request = 0) override {
+    return ops::write_pages(*this, handle, offset, std::move(data), request);
   }
   Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {}, RequestId request = 0) override {
     return ops::append(*this, handle, std::move(data), std::move(wanted), request);
@@ -170,7 +170,9 @@ class Client final : public FileSystem {
                                     uint64_t length, StillWanted wanted) override {
     return ops::copy_range(*this, from, from_offset, to, to_offset, length, std::move(wanted));
   }
-  Task<Result<void>> flush(HandleId handle) override { return ops::flush(*this, handle); }
+  Task<Result<void>> flush(HandleId handle, RequestId request = 0) override {
+    return ops::flush(*this, handle, request);
+  }
   Task<Result<void>> fsync(HandleId handle, bool data_only, RequestId request) override {
     return ops::fsync(*this, handle, data_only, request);
   }
@@ -205,10 +207,18 @@ class Client final : public FileSystem {
   bool is_open_for_writing(InodeId inode) const override;
   bool began_earlier(RequestId request) const override { return effects.has_earlier(request); }
   bool answering(RequestId request) override {
-    master.forget_abandoned(request);
+    master.patience().forget_abandoned(request);
     return effects.forget(request) || !memory.enabled();
   }
-  void abandon(RequestId request) override { master.abandon(request); }
+  void abandon(RequestId request) override { master.patience().abandon(request); }
+  bool is_taking_over() const override { return is_taking_over_; }
+  Task<void> wait_taken_over() override;
+  bool is_hard() const override { return master.patience().is_hard(); }
+  void soften() override { master.soften(); }
+  bool waits_for_servers() const override { return master.patience().waits_for_servers(); }
+  bool masters_are_away() const override { return master.masters_are_away(); }
+  bool is_cut_off() const override { return is_taking_over_ || master.is_cut_off(); }
+  Task<bool> wait_for_masters(RequestId request) override;
   Duration lease_left(InodeId inode) const override { return view.left(inode); }
   bool keeps_lease(InodeId id) const override;
   void forget(InodeId inode) override { files.forgotten(inode); }
@@ -269,6 +279,7 @@ class Client final : public FileSystem {
   SessionLoss session_loss;
   IdleLeases idle_leases;
   RecallHandler recalls;
+  Condition taken_over{world.executor()};  // `has_begun_` or `is_taking_over_` has changed
   TaskGroup tasks;
 
  private:
@@ -280,6 +291,8 @@ class Client final : public FileSystem {
   RecallHandler::Parts recall_dependencies();
 
   void connect_parts();
+  // Continues the previous process's session if there is one, and starts the background tasks.
+  Task<void> begin(bool takes_over);
   std::vector<HeldLease> held_leases();
   // The masters have refused a change that this mount had already answered.
   void change_refused(const MetaOp& op, const std::vector<InodeId>& touched);
@@ -288,6 +301,8 @@ class Client final : public FileSystem {
   void note_loss(const Error& error);
 
   std::optional<Error> loss_;
+  bool has_begun_ = false;  // begin() has ended
+  bool is_taking_over_ = false;
 };
 
 }  // namespace cairn

@@ -86,11 +86,10 @@ class FileLocks::Using {
   State& state_;
 };
 
-FileLocks::FileLocks(World& world, MasterLink& master, LeaseKeeper& leases, Duration request_timeout)
+FileLocks::FileLocks(World& world, MasterLink& master, LeaseKeeper& leases)
     : world_(world),
       master_(master),
       leases_(leases),
-      request_timeout_(request_timeout),
       here_(world.metrics().counter("cairn_client_locks_total", "locks set and released", {{"decided", "here"}})),
       at_master_(
           world.metrics().counter("cairn_client_locks_total", "locks set and released", {{"decided", "at_master"}})),
@@ -240,7 +239,7 @@ Task<Result<std::optional<FileLock>>> FileLocks::try_set(InodeId inode, State& s
   if (!decides(inode, state) && state.mine != state.known) {
     // The session may only be suspended for a moment.
     SessionId session = master_.session();
-    Result<void> valid = co_await master_.wait_valid(world_.clock().now() + request_timeout_);
+    Result<void> valid = co_await master_.wait_valid(master_.request_deadline());
     if (!valid) co_return valid.error();
     // This file's locks have ended with the session.
     if (session != master_.session()) co_return session_ended(ErrorCode::kSessionEnded);

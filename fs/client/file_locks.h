@@ -27,7 +27,7 @@ class FileLocks {
  public:
   using HandleId = FileSystem::HandleId;
 
-  FileLocks(World& world, MasterLink& master, LeaseKeeper& leases, Duration request_timeout);
+  FileLocks(World& world, MasterLink& master, LeaseKeeper& leases);
   // `want` takes the inode's exclusive lease in the background. Called when this would save requests for locks.
   void set_want_lease(std::function<void(InodeId)> want) { want_lease_ = std::move(want); }
   // `callback` gets the lost locks of one file, and the handles through which they were set.
@@ -107,7 +107,6 @@ class FileLocks {
   World& world_;
   MasterLink& master_;
   LeaseKeeper& leases_;
-  const Duration request_timeout_;
   std::function<void(InodeId)> want_lease_;
   OnLost on_lost_;
   std::map<InodeId, State> states_;

@@ -1,8 +1,8 @@
 // FileSystem is the client API for one mount or one command. It identifies files by inode numbers, and does not depend
 // on FUSE.
 //
-// Event-loop thread only. Operations fail if no master responds within ClientOptions::request_timeout. to_errno()
-// converts their errors for programs.
+// Event-loop thread only. Operations fail if no master responds within ClientOptions::request_timeout, unless
+// ClientOptions::hard is set. to_errno() converts their errors for programs.
 //
 // Durability (docs/consistency.md): write() returns when this mount has the data, which it soon sends to all replicas.
 // flush() (close) returns when all replicas have it in memory, so that kNoSpace and kIo are reported here at the
@@ -53,6 +53,7 @@ struct ClientOptions {
   bool directory_access_times = true;                   // nodiratime: false
   Duration connect_timeout = std::chrono::seconds(8);   // of connect()
   Duration request_timeout = std::chrono::seconds(60);  // of an operation while no master responds
+  bool hard = false;                                    // operations wait for servers without a limit (Patience)
   uint64_t write_buffer_bytes = 256 * kMiB;             // written data that is not yet durable, over all files
   uint64_t read_ahead_bytes = 256 * kMiB;               // data that no program has asked for yet, over all files
   uint64_t cache_entries = 500'000;                     // maximum each of names, attributes, leases and kernel inodes
@@ -205,6 +206,10 @@ class FileSystem {
   virtual void set_kernel_caches(KernelCaches* caches) = 0;
 
   // after the mount's process was replaced (ClientOptions::memory)
+  // Whether connect() has returned without the masters, as it does for a hard mount. Until kernel_is_served(), which
+  // must follow wait_taken_over(), no operation may begin.
+  virtual bool is_taking_over() const { return false; }
+  virtual Task<void> wait_taken_over() { co_return; }
   // The KernelCaches work, and the requests of the previous process have begun again.
   virtual void kernel_is_served() {}
   // Whether a recall precedes changes of the inode by others. If not, the kernel's pages may be outdated.
@@ -215,8 +220,22 @@ class FileSystem {
   virtual bool answering(RequestId) { return true; }
 
   // The request was answered early, because of a signal. Its operation must begin no change, which could undo later
-  // calls, and must leave a handle's error to them. Call answering() again when the operation has ended.
+  // calls, and must leave a handle's error to them. Call answering() again when the operation has ended. On a hard
+  // mount it stops waiting for servers, unless it has sent a change.
   virtual void abandon(RequestId) {}
+
+  // hard mounts (docs/decisions/067-hard-mounts.md). On soft ones, all conditions are false.
+  virtual bool is_hard() const { return false; }
+  // Makes the mount soft, because it is about to end. Operations that are under way get one more request timeout.
+  virtual void soften() {}
+  // Whether an attempt has just failed for lack of masters or chunkservers, and is repeated.
+  virtual bool waits_for_servers() const { return false; }
+  // Whether no leader has answered for some seconds.
+  virtual bool masters_are_away() const { return false; }
+  // Whether no operation can succeed before the masters return, not even from the cache.
+  virtual bool is_cut_off() const { return false; }
+  // Waits while is_cut_off(). False: the request was abandoned, or the mount ends.
+  virtual Task<bool> wait_for_masters(RequestId) { co_return true; }
 
   // names
   virtual Task<Result<Entry>> lookup(InodeId parent, std::string name) = 0;  // a missing name is an Entry with inode 0
@@ -300,7 +319,7 @@ class FileSystem {
   virtual Result<HandleId> opened_by_create(InodeId inode,
                                             OpenFlagsFs flags) = 0;  // the handle for a file just made by create()
   // Up to `size` bytes; fewer only at the end of the file.
-  virtual Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size) = 0;
+  virtual Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size, RequestId request = 0) = 0;
   // Puts the block of 1 MiB that contains `offset` into the disk cache. May evict blocks that were last used before
   // `began`.
   virtual Task<Result<Warmed>> warm(HandleId /*handle*/, uint64_t /*offset*/, WallTime /*began*/) {
@@ -320,7 +339,7 @@ class FileSystem {
   virtual void write_may_continue(HandleId /*handle*/, bool /*may_continue*/) {}
   // Writes dirty pages of a mapping at `offset`, whatever the handle's flags are. Must work while KernelCaches
   // invalidates the inode's pages, which waits for these writes.
-  virtual Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data) = 0;
+  virtual Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data, RequestId request = 0) = 0;
   // Like write(), but at the end that the file has when the write is applied, whatever the handle's flags are. Returns
   // the offset of the data.
   virtual Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {},
@@ -348,7 +367,7 @@ class FileSystem {
   // Ranges in which two sealed chunks are certainly equal, because they share the blocks on a disk.
   virtual Task<ChunkRanges> shared_ranges(ChunkLocation one, ChunkLocation other);
 
-  virtual Task<Result<void>> flush(HandleId handle) = 0;
+  virtual Task<Result<void>> flush(HandleId handle, RequestId request = 0) = 0;
   virtual Task<Result<void>> fsync(HandleId handle, bool data_only, RequestId request = 0) = 0;
   virtual Task<Result<void>> fsync_directory(InodeId directory, RequestId request = 0) = 0;
   virtual Task<void> release(HandleId handle) = 0;

@@ -48,8 +48,8 @@ class Takeover {
 
   // Fills the client's tables from the memory. Sends nothing.
   void restore();
-  // Continues the session, and completes what the previous process had begun. If that is impossible within one request
-  // timeout, the session ends, and the losses are reported as usual (SessionLoss).
+  // Continues the session, and completes what the previous process had begun. If that is impossible before the
+  // deadline of a request, the session ends, and the losses are reported as usual (SessionLoss).
   Task<void> resume();
   // The session has ended, and with it everything that is not yet completed.
   void lost();

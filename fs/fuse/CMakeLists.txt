@@ -25,7 +25,9 @@ cairn_library(fuse
     kernel_mount.cc
     caches/kernel_pages.cc
     caches/kernel_size.cc
+    caches/last_known_root.cc
     loop_watch.cc
+    callers/mapping_watch.cc
     caches/moved_name.cc
     caches/name_recalls.cc
     caches/notifications.cc

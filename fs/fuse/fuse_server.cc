@@ -76,10 +76,11 @@ FuseServer::FuseServer(World& world, FileSystem& file_system, const Options& opt
       session_(nullptr, end_session),
       inodes_(world.clock(), options.conflict_time, options.root, options.pages),
       notifier_(world, channel_, inodes_, std::move(give_up),
-                {.give_up_after = kStepsMax * options.request_timeout + kGiveUpSlack}),
+                {.give_up_after = kStepsMax * options.request_timeout + kGiveUpSlack,
+                 .waits_for_servers = [&file_system] { return file_system.waits_for_servers(); }}),
       requests_(std::make_unique<Requests>(world, file_system, channel_, inodes_, directories_, notifier_,
                                            *read_answers_, options.inodes_max, options.listing_entries_max,
-                                           options.root_path)) {
+                                           options.request_timeout, options.root_path)) {
   context_ = {.channel = &channel_, .requests = requests_.get()};
   inodes_.keep_in(*memory_);
   directories_.keep_in(*memory_, inodes_);
@@ -149,13 +150,20 @@ Result<void> FuseServer::take_over(KeptRequests::Blame blame) {
   features_agreed();
   kept_.inherit(*device_, blame);
   requests_->gate().taken_over(clock_.now());
+  const bool must_wait = file_system_.is_taking_over();
+  if (must_wait) requests_->hold_until_taken_over([this] { end_takeover(); });
   // Before any recall: the notifier must know which requests hold pages and directories.
   while (channel_.receive_inherited())
     process();
+  if (!must_wait) end_takeover();
+  return {};
+}
+
+void FuseServer::end_takeover() {
   notifier_.forget_inherited([this](InodeId inode) { return file_system_.has_lease(inode); });
   file_system_.kernel_is_served();
   if (replay_) replay_->begin(/*has_taken_over=*/true);
-  return {};
+  requests_->mount().root.start();
 }
 
 void FuseServer::features_agreed() {
@@ -197,6 +205,7 @@ Result<FuseServer::Served> FuseServer::serve() {
       memory_->commit();
       features_agreed();
       if (replay_) replay_->begin(/*has_taken_over=*/false);
+      requests_->mount().root.start();
     }
   }
   return Served::kSome;

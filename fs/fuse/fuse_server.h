@@ -98,6 +98,7 @@ class FuseServer {
  private:
   void process();
   void features_agreed();
+  void end_takeover();
 
   const Clock& clock_;
   FileSystem& file_system_;

@@ -13,12 +13,14 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 #include <utility>
 
 #include "common/base/log.h"
 #include "fs/fuse/callers/proc_file.h"
 #include "fs/fuse/leading_number.h"
+#include "fs/fuse/tree_ioctl.h"
 
 extern char** environ;
 
@@ -150,6 +152,16 @@ std::string request_timeout_warning(std::string_view max, std::string_view by_de
         seconds, name);
   }
   return {};
+}
+
+std::string hung_task_warning(std::string_view panic) {
+  if (leading_number<uint32_t>(panic) == 0) return {};
+  return "this machine's kernel panics when a process waits for long, which can happen on a hard mount while servers "
+         "are down; to prevent this: sysctl kernel.hung_task_panic=0";
+}
+
+bool is_on_hard_mount(const std::string& path) {
+  return ::getxattr(path.c_str(), kHardXattr, nullptr, 0) == 0;
 }
 
 Result<void> fusermount(const std::string& mountpoint, std::string flags) {

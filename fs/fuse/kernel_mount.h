@@ -41,6 +41,11 @@ Result<bool> is_open_on_writable_mount(int thread, uint32_t device_minor, uint64
 // Administrators can set such a limit since Linux 6.15, and the kernel ends a mount that exceeds it. The arguments are
 // the contents of fs.fuse.max_request_timeout and fs.fuse.default_request_timeout.
 std::string request_timeout_warning(std::string_view max, std::string_view by_default);
+// Likewise for a hard mount, if this machine panics when a process waits for long. The argument is the content of
+// kernel.hung_task_panic.
+std::string hung_task_warning(std::string_view panic);
+// Whether the path, which must not need a lookup in the mount, is on a hard mount. Needs no master.
+bool is_on_hard_mount(const std::string& path);
 
 // Unmounts with fusermount3, which users other than root need. `flags`: "-u", or "-uz" to unmount lazily.
 Result<void> fusermount(const std::string& mountpoint, std::string flags);

@@ -135,6 +135,14 @@ std::vector<Reply*> RequestGate::doubtful() {
   return out;
 }
 
+std::vector<const Reply*> RequestGate::waiting_since(TimePoint time) const {
+  std::vector<const Reply*> out;
+  for (const Reply& reply : replies_) {
+    if (reply.wanted() && !reply.interrupted_ && reply.started_ < time) out.push_back(&reply);
+  }
+  return out;
+}
+
 Reply::Reply(const Request& request, RequestGate& gate, const Clock& clock)
     : what_(request), gate_(&gate), clock_(&clock), started_(clock.now()) {
   gate_->enter(*this);

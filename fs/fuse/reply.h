@@ -175,6 +175,8 @@ class RequestGate {
   // callback is set once, and called for each new one.
   std::vector<Reply*> doubtful();
   void when_doubtful(std::function<void()> callback) { when_doubtful_ = std::move(callback); }
+  // The requests without an answer that began before `time`, and for which no signal is known.
+  std::vector<const Reply*> waiting_since(TimePoint time) const;
   // These callbacks are called when a request has been answered early (Reply::give_up()), and when its operation ends.
   void when_given_up(std::function<void(RequestId)> callback) { when_given_up_ = std::move(callback); }
   void when_ended_late(std::function<void(RequestId)> callback) { when_ended_late_ = std::move(callback); }

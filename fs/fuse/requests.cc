@@ -16,6 +16,7 @@
 #include <sys/xattr.h>
 #include <utility>
 
+#include "common/namespace/actor.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "fs/fuse/callers/kernel_origins.h"
 #include "fs/fuse/callers/own_users.h"
@@ -110,8 +111,40 @@ Task<void> answer_with_late_root(fuse_ops::Mount* mount, Reply reply, Task<Resul
   }
 }
 
+// An operation that has not begun can be dropped when its caller is killed.
+Task<void> when_masters_return(fuse_ops::Mount* mount, RequestId request, Task<void> operation) {
+  const bool is_back = co_await mount->file_system.wait_for_masters(request);
+  if (is_back) co_await std::move(operation);
+}
+
+// False if unknown.
+Task<bool> may_search_root(fuse_ops::Mount* mount, int thread) {
+  const std::optional<CallerInfo::Identity> who = mount->callers.identity(thread);
+  const Result<AttributesView> root = co_await mount->file_system.get_attributes(mount->inodes.root().id());
+  if (!who || !root) co_return false;
+  const Caller caller{.uid = own_users().outside(who->uid),
+                      .gid = own_groups().outside(who->gid),
+                      .pid = static_cast<uint32_t>(thread)};
+  const Result<void> allowed = co_await mount->privileges.may_open(root->attributes, kMayExecute, caller);
+  co_return allowed.has_value();
+}
+
+// `reply` belongs to the operation, and stays in its place until that begins.
+Task<void> when_permitted(fuse_ops::Mount* mount, Reply* reply, Task<void> operation) {
+  const Result<void> confirmed = co_await mount->root.confirm(reply->number());
+  bool is_permitted = confirmed.has_value();
+  // mkdir(2) and similar calls pass an ESTALE of their last LOOKUP on. They check the right to write afterwards.
+  if (confirmed.failed_with(ErrorCode::kStale) && reply->call().opcode == FUSE_LOOKUP)
+    is_permitted = co_await may_search_root(mount, reply->caller());
+  if (is_permitted) {
+    co_await std::move(operation);
+  } else {
+    reply->error(confirmed.error());
+  }
+}
+
 AclKind acl_of(std::string_view name) {
-  if (name == "system.posix_acl_access") return AclKind::kAccess;
+  if (name == kAccessAclXattr) return AclKind::kAccess;
   return name == "system.posix_acl_default" ? AclKind::kDefault : AclKind::kNone;
 }
 
@@ -150,7 +183,7 @@ std::optional<FileLock> posix_lock(const struct flock& asked, const fuse_file_in
 
 Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel, KernelInodes& inodes,
                    OpenDirectories& directories, Notifier& notifier, ReadAnswers& read_answers, size_t inodes_max,
-                   uint32_t listing_entries_max, std::string root_path)
+                   uint32_t listing_entries_max, Duration request_timeout, std::string root_path)
     : world_(world),
       channel_(channel),
       callers_([&channel](int thread, const char* file) { return channel.about(thread, file); }),
@@ -179,6 +212,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
              .throttle = *throttle_,
              .tasks = tasks_,
              .listing_entries_max = listing_entries_max,
+             .request_timeout = request_timeout,
              .listed_ahead = Condition(world.executor())},
       origins_(std::make_shared<KernelOrigins>(world.clock(), gate_, inodes, *activity_)),
       watch_(gate_, callers_, tasks_),
@@ -190,6 +224,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
   file_system.set_origin_source(origins_);
   gate_.when_given_up([&file_system](RequestId request) { file_system.abandon(request); });
   gate_.when_ended_late([&file_system](RequestId request) { (void)file_system.answering(request); });
+  if (file_system.is_hard()) watch_.watch_all(file_system);
 }
 
 void Requests::collect() {
@@ -253,13 +288,50 @@ void Requests::start(Task<void> operation) {
     gate_.newest().error(ESTALE);
     return;
   }
+  const bool is_on_path = head.opcode == FUSE_LOOKUP || head.opcode == FUSE_GETATTR;
   if (find_root_) {
     operation = answer_with_late_root(&mount_, std::move(gate_.newest()), find_root_());
-  } else if (head.opcode == FUSE_LOOKUP || head.opcode == FUSE_GETATTR) {
+  } else if (is_on_path) {
     operation = on_path(&mount_, head.pid, std::move(operation));
   }
-  tasks_.spawn(std::move(operation));
+  if (held_ && !is_on_path) {
+    held_->push_back(std::move(operation));
+  } else {
+    tasks_.spawn(after_outage(std::move(operation)));
+  }
   gate_.keep_name();
+}
+
+// Without a valid session, the kernel caches nothing, so each path begins with a LOOKUP or GETATTR.
+Task<void> Requests::after_outage(Task<void> operation) {
+  const fuse_in_header& head = channel_.header();
+  const uint32_t opcode = head.opcode;
+  if (!find_root_ && mount_.root.covers(InodeId(head.nodeid))) {
+    if (opcode == FUSE_GETATTR || opcode == FUSE_GETXATTR || opcode == FUSE_STATFS) return operation;
+    // The kernel has checked no permissions for these.
+    const bool is_checked = opcode != FUSE_IOCTL && opcode != FUSE_FSYNCDIR;
+    if (is_checked && mount_.root.needs_confirmation())
+      return when_permitted(&mount_, &gate_.newest(), std::move(operation));
+  }
+  const bool needs_masters = find_root_ || opcode == FUSE_LOOKUP || opcode == FUSE_GETATTR;
+  if (!needs_masters || !mount_.file_system.is_cut_off()) return operation;
+  return when_masters_return(&mount_, head.unique, std::move(operation));
+}
+
+void Requests::hold_until_taken_over(std::function<void()> after) {
+  held_.emplace();
+  tasks_.spawn(release_held(std::move(after)));
+}
+
+Task<void> Requests::release_held(std::function<void()> after) {
+  (void)co_await tasks_.sleep_for(Duration::zero());  // the inherited requests come first
+  co_await mount_.file_system.wait_taken_over();
+  std::vector<Task<void>> operations = std::move(held_.value());
+  held_.reset();
+  if (tasks_.stop_requested()) co_return;
+  for (Task<void>& operation : operations)
+    tasks_.spawn(std::move(operation));
+  after();
 }
 
 // ---------------------------------------------------------------- the callbacks for libfuse
@@ -371,6 +443,8 @@ void Requests::handle_xattrs(fuse_lowlevel_ops& ops) {
       fuse_ops::get_inode_number(std::move(reply), InodeId(inode), size);
     } else if (std::string_view(name) == kUnknownCallerXattr) {
       fuse_ops::get_unknown_caller(own.mount_, std::move(reply), caller_of(request), size);
+    } else if (std::string_view(name) == kHardXattr && own.mount_.file_system.is_hard()) {
+      size == 0 ? reply.xattr_size(0) : reply.bytes({});
     } else if (own.mount_.proofs.accept_admin(name, caller_of(request))) {
       reply.error(kProofAccepted);
     } else if (int refused = refused_xattr(name, own.channel_.keeps_acls()); refused != 0) {

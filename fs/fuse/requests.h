@@ -9,8 +9,10 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "common/base/metrics.h"
 #include "common/runtime/task_group.h"
@@ -38,7 +40,7 @@ class Requests {
   // See FuseServer::Options for the limits and `root_path`.
   Requests(World& world, FileSystem& file_system, KernelChannel& channel, KernelInodes& inodes,
            OpenDirectories& directories, Notifier& notifier, ReadAnswers& read_answers, size_t inodes_max,
-           uint32_t listing_entries_max, std::string root_path);
+           uint32_t listing_entries_max, Duration request_timeout, std::string root_path);
   Requests(const Requests&) = delete;
   Requests& operator=(const Requests&) = delete;
 
@@ -47,6 +49,10 @@ class Requests {
 
   // See FuseServer::set_root_finder(). Empty: the root is known.
   void set_root_finder(std::function<Task<Result<void>>()> find_root) { find_root_ = std::move(find_root); }
+
+  // Operations do not begin before FileSystem::wait_taken_over() has returned, but killed callers are released. `after`
+  // runs when they have begun.
+  void hold_until_taken_over(std::function<void()> after);
 
   RequestGate& gate() { return gate_; }
   fuse_ops::Mount& mount() { return mount_; }
@@ -69,6 +75,9 @@ class Requests {
   // Reports the last request to the Removers.
   void tell_removers(const fuse_in_header& head);
   void start(Task<void> operation);
+  // Adds the waits that precede the last request's operation while the masters of a hard mount are away.
+  Task<void> after_outage(Task<void> operation);
+  Task<void> release_held(std::function<void()> after);
 
   World& world_;
   KernelChannel& channel_;
@@ -85,6 +94,7 @@ class Requests {
   const std::shared_ptr<OriginSource> origins_;  // like `activity_`
   CallerWatch watch_;
   std::function<Task<Result<void>>()> find_root_;
+  std::optional<std::vector<Task<void>>> held_;  // see hold_until_taken_over()
   std::array<Histogram*, 64> seconds_{};  // by opcode; created on first use
   Gauge& requests_;
   Gauge& known_;

@@ -55,5 +55,7 @@ inline constexpr int kProofsLost = ENOKEY;
 
 // getxattr(2) of this name succeeds if the mount can identify the caller only by proofs.
 inline constexpr char kUnknownCallerXattr[] = "system.cairn.unknown_caller";
+// getxattr(2) of this name succeeds on a hard mount, without a request to the masters.
+inline constexpr char kHardXattr[] = "system.cairn.hard";
 
 }  // namespace cairn

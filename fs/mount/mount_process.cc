@@ -153,6 +153,7 @@ Task<Result<void>> MountProcess::start() {
   Result<std::unique_ptr<FileSystem>> connected = co_await connect_file_system(world_, options_);
   if (!connected) co_return connected.error();
   file_system_ = std::move(*connected);
+  if (signals_ > 0) file_system_->soften();
   if (options_.succession) {
     done = take_over();
   } else {
@@ -366,6 +367,7 @@ Task<void> MountProcess::watch_signals() {
     ++signals_;
     guardian_.ending();
     log_info("mount.signal", "signal={} count={}", signal, signals_);
+    if (file_system_) file_system_->soften();
     changed_.notify_all();
     const bool waits_for_masters = !file_system_ && !options_.succession;  // nothing is mounted yet
     if (signals_ < 2 && !waits_for_masters) continue;

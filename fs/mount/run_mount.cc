@@ -214,15 +214,18 @@ GuardedMount guarded(MountOptions& options, MountKeeper* keeper) {
   return mount;
 }
 
-void warn_of_request_timeout() {
+void warn_of_kernel_settings(const MountOptions& options) {
   auto setting = [](const char* name) {
-    std::ifstream file("/proc/sys/fs/fuse/" + std::string(name));
+    std::ifstream file("/proc/sys/" + std::string(name));
     std::string text;
     std::getline(file, text);
     return text;
   };
-  std::string warning = request_timeout_warning(setting("max_request_timeout"), setting("default_request_timeout"));
-  if (!warning.empty()) std::fprintf(stderr, "cairn: warning: %s\n", warning.c_str());
+  for (const std::string& warning :
+       {request_timeout_warning(setting("fs/fuse/max_request_timeout"), setting("fs/fuse/default_request_timeout")),
+        options.client.hard ? hung_task_warning(setting("kernel/hung_task_panic")) : std::string()}) {
+    if (!warning.empty()) std::fprintf(stderr, "cairn: warning: %s\n", warning.c_str());
+  }
 }
 
 // Waits for the message that Readiness sends.
@@ -320,7 +323,7 @@ Result<void> find_or_prepare(MountOptions& options, MountKeeper* keeper) {
     const std::string real = std::exchange(options.mountpoint, held_as);
     return Error(ErrorCode::kInvalid, "with --hold, use " + real + " instead of a symlink to it");
   }
-  warn_of_request_timeout();
+  warn_of_kernel_settings(options);
   return {};
 }
 

@@ -25,6 +25,7 @@ cairn_library(random_workload
     kernel_locks.cc
     kernel_names.cc
     kernel_ops.cc
+    kernel_outages.cc
     kernel_run.cc
     kernel_stores.cc
     lock_history.cc
@@ -66,6 +67,7 @@ cairn_test(sim_test
     freed_space_test.cc
     full_cluster_test.cc
     given_up_test.cc
+    hard_mount_test.cc
     host_names_test.cc
     hung_disk_test.cc
     judges_test.cc
@@ -237,6 +239,9 @@ cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 40 AR
 cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 LONG 30 ARGS --kernel --restarts)
 # They fall silent, and keep their sessions.
 cairn_seeds_test(sim_silence_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --silence)
+# Hard mounts, with long outages of all masters or all chunkservers.
+cairn_seeds_test(sim_hard_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 100 ARGS --kernel --hard)
+cairn_seeds_test(sim_hard_restarts_seeds PROGRAM cairn_sim SEED 1001 COUNT 5 LONG 40 ARGS --kernel --hard --restarts)
 cairn_seeds_test(sim_kernel_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --kernel --twice)
 cairn_seeds_test(sim_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --twice)
 add_subdirectory(group)

@@ -190,7 +190,8 @@ void KernelRun::watch_locks() {
   for (const auto& [number, call] : calls_) {
     if (call->signal_sent == kNever) continue;
     const bool away = cluster_.mount_node(call->mount).paused() || !mounted_[call->mount].process;
-    if (away) call->signal_sent = now();
+    // Until it has reached the masters, a new process releases only killed callers.
+    if (away || cluster_.file_system(call->mount)->is_taking_over()) call->signal_sent = now();
     if (now() - call->signal_sent > kLetGoWithin)
       fail(fmt::format("call {} ({}) goes on waiting after a signal", number, call->what));
   }

@@ -77,7 +77,7 @@ bool KernelRun::end(const CallPtr& call, int error, std::initializer_list<int> r
   ++result_.errors;
   // If a single master dies repeatedly, the session of a dead mount does not end, and requests that wait for that may
   // fail after 60 s (docs/limits.md, "Known gaps").
-  bool restless = error == EIO && now() - call->begin >= kGivesUp &&
+  bool restless = !options_.hard && error == EIO && now() - call->begin >= kGivesUp &&
                   std::ranges::count_if(masters_changed_, [&](TimePoint when) { return when > call->begin; }) >= 3;
   if (!may_fail(error) && !restless && !of_locks) fail(call->what + ": " + std::strerror(error));
   return false;

@@ -45,6 +45,7 @@ SimClusterOptions kernel_cluster_options(uint64_t seed, const WorkloadOptions& o
   cluster.masters = options.masters != 0 ? options.masters : (random->chance(1, 2) ? 1 : 3);
   cluster.drift_ppm_max = kDriftPpmMax;
   cluster.client.names_local = options.names;
+  cluster.client.hard = options.hard;
   cluster.client.clone_min_bytes = 1;
   cluster.client.access_times = AccessTimeRule::kRelative;
   if (codes_chunks(seed)) code_quickly(cluster);
@@ -194,8 +195,9 @@ void KernelRun::watch() {
   Duration bound = options_.faults == 0 ? kBoundWithoutFaults : kBoundWithFaults + long_silence_;
   if (options_.bound > Duration::zero()) bound = options_.bound;
   watch_locks();
+  watch_outage();
   for (const auto& [number, call] : calls_) {
-    if (now() - call->begin <= bound || call->signal) continue;
+    if (now() - call->begin <= bound || call->signal || has_met_outage(*call)) continue;
     fail(fmt::format("call {} ({}) has not ended after {} s; requests without an answer:{}", number, call->what,
                      bound / 1s, kernel(call->mount)->waiting()));
   }
@@ -307,7 +309,7 @@ std::string KernelRun::at_end() {
     first = false;
     run_for(some(500ms));
     if (!failed() && options_.faults != 0) options_.elections ? next_election() : next_fault();
-    if (now() > deadline) fail("the workers have not ended after 600 s");
+    if (now() > deadline + outage_time_) fail("the workers have not ended after 600 s");
   }
   if (options_.inotify) check_last_events();
   wait_freed();
@@ -406,7 +408,7 @@ std::optional<Duration> KernelRun::fate(size_t mount) {
   if (!std::exchange(mounted.must_die, false) && !random_->chance(1, dies_one_in_)) return std::nullopt;
   if (!mounted.process && now() > mounted.served_at + 1s) return std::nullopt;
   auto starves = [this](const auto& call) { return !call.second->signal && now() > call.second->begin + 3s; };
-  if (std::ranges::any_of(calls_, starves)) return std::nullopt;
+  if (now() > outage_end_ && std::ranges::any_of(calls_, starves)) return std::nullopt;
   if (mounted.process) mounted.served_at = now();
   mounted.process = nullptr;
   ++result_.restarts;
@@ -526,6 +528,7 @@ void KernelRun::next_election() {
 void KernelRun::next_fault() {
   if (now() < calm_at_ + quiet_time_ || dead_sessions_.need_calm(now())) return;
   quiet_time_ = 500ms + some(4s);
+  if (options_.hard && next_outage()) return;
   constexpr std::array<uint32_t, 7> kKinds = {kKillServer, kKillMaster, kKillMount, kPartition,
                                               kReset,      kPause,      kTransfer};
   uint32_t kind = kKinds[random_->below(kKinds.size())];

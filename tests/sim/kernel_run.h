@@ -118,6 +118,11 @@ class KernelRun {
   void later(Duration after, std::function<void()> what);
   bool may_fail(int error);
 
+  // kernel_outages.cc
+  bool next_outage();
+  bool has_met_outage(const Call& call) const;
+  void watch_outage();
+
   // kernel_choices.cc
   using Step = Task<void> (KernelRun::*)(Worker&);
   void draw_habits();
@@ -265,6 +270,9 @@ class KernelRun {
   TimePoint calm_at_{};
   DeadSessions dead_sessions_;
   Duration quiet_time_{};
+  uint64_t outages_ = 0;
+  TimePoint outage_end_{};      // of the last one
+  Duration outage_time_{};      // of all
   TimePoint may_fail_until_{};  // until then, a session may have ended and lost data that was not durable
   std::vector<TimePoint> masters_changed_;
   uint64_t next_write_ = 1;

@@ -241,7 +241,8 @@ std::string LockHistory::watch(TimePoint now, Duration free, Duration longest_ci
     if (now - one.blocked > free)
       return fmt::format("the lock has been free for {} s", (now - one.blocked) / 1s) + describe(one.wanted);
     std::vector<const One*> path;
-    if (one.wanted.flock || one.doubtful || !circle(one, one.wanted.owner, now, now, path, true)) {
+    if (one.wanted.flock || one.doubtful || now < after_outage_ ||
+        !circle(one, one.wanted.owner, now, now, path, true)) {
       one.in_a_circle = kNever;
     } else if (one.in_a_circle == kNever) {
       one.in_a_circle = now;
@@ -265,7 +266,7 @@ void LockHistory::closed(uint64_t inode, uint64_t file, uint64_t process, TimePo
   each([&](const Cell& cell, Held& held) {
     if (std::get<0>(cell) != inode || (held.file != file && held.owner != process)) return;
     // An isolated mount cannot report the close: the masters keep its locks until its session ends.
-    const TimePoint told = held.doubtful ? std::max(now, slow_until_) : now;
+    const TimePoint told = held.doubtful ? std::max(now, slow_until_) : std::max(now, after_outage_);
     held.gone = std::min(held.gone, told + kReleasedWithin);
   });
 }
@@ -303,6 +304,14 @@ void LockHistory::masters_changed(TimePoint now) {
   if (slow_until_ > now) slow_until(now, now + kSessionEnds);
   each([&](const Cell&, Held& held) {
     if (held.dead && held.gone > now) held.gone = now + kSessionEnds;
+  });
+}
+
+void LockHistory::outage(TimePoint now, TimePoint end) {
+  after_outage_ = end + kSessionEnds;
+  slow_until(now, after_outage_);
+  each([&](const Cell&, Held& held) {
+    if (held.gone > now) held.gone = std::max(held.gone, after_outage_);
   });
 }
 

@@ -59,6 +59,8 @@ class LockHistory {
   void killed(size_t mount, TimePoint now);
   // A new master gives the sessions of dead mounts more time.
   void masters_changed(TimePoint now);
+  // Locks may not be set or released before `end`.
+  void outage(TimePoint now, TimePoint end);
 
   // told(): an open file has reported an error; returns true if a lost lock may be the reason. told_nothing(): a call
   // that began at `begin`, and would have reported such an error, succeeded; returns an error description, or "".
@@ -120,6 +122,7 @@ class LockHistory {
   std::map<Cell, std::vector<Held>> held_;
   std::map<Attempt, One> attempts_;
   std::map<size_t, TimePoint> well_;
+  TimePoint after_outage_{};             // the mounts have reached the masters again
   TimePoint slow_until_{};               // until then, the masters may let requests wait for a session to end
   std::map<uint64_t, uint32_t> errors_;  // by open file: errors it may still report, for lost locks and data
   struct Locker {

@@ -87,6 +87,7 @@ struct WorkloadOptions {
   bool restarts = false;                        // with kernels: the mounts' processes die often, and are replaced
   bool elections = false;                       // with kernels: all faults are elections, mostly with an absent mount
   bool unfinalized = false;                     // the cluster keeps the rules of the previous release
+  bool hard = false;                            // ClientOptions::hard; with kernels, adds long outages
   Duration bound{};                             // with kernels: limit for each call; zero: allows for faults
   std::function<void(std::string_view)> story;  // receives a line for each operation and fault
   bool events = false;                          // and for each event of the simulator

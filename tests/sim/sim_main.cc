@@ -44,6 +44,7 @@ struct Arguments {
   bool silence = false;
   bool restarts = false;
   bool elections = false;
+  bool hard = false;
   bool unfinalized = false;
   double bound = 0;
 };
@@ -104,7 +105,8 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
                arguments.names        ? "--names "
                : arguments.sync_names ? "--sync-names "
                                       : "",
-               std::string(arguments.restarts ? "--restarts " : "") + (arguments.elections ? "--elections " : ""),
+               std::string(arguments.restarts ? "--restarts " : "") + (arguments.elections ? "--elections " : "") +
+                   (arguments.hard ? "--hard " : ""),
                arguments.inotify   ? "--inotify "
                : arguments.changes ? "--changes "
                                    : "",
@@ -149,6 +151,8 @@ int run(int argc, char** argv) {
   app.add_flag("--restarts", arguments.restarts, "With --kernel: replace the mounts' processes at random messages");
   app.add_flag("--elections", arguments.elections, "With --kernel: the leader dies while a mount is absent")
       ->needs("--kernel");
+  app.add_flag("--hard", arguments.hard,
+               "Mounts are hard. With --kernel: also stop all masters or chunkservers for minutes");
   app.add_flag("--changes", arguments.changes, "Keep a list of changes, and compare it with the tree");
   app.add_flag("--inotify", arguments.inotify, "With --kernel: like --changes, and mounts replay them as events");
   app.add_flag("--copies", arguments.copies, "Also copy files to one another, without moving data");
@@ -174,6 +178,7 @@ int run(int argc, char** argv) {
   options.names = arguments.names || (arguments.kernel && !arguments.sync_names);
   options.restarts = arguments.restarts;
   options.elections = arguments.elections;
+  options.hard = arguments.hard;
   options.unfinalized = arguments.unfinalized;
   options.bound = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(arguments.bound));
   if (arguments.story || arguments.events) {

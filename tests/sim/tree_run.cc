@@ -105,6 +105,7 @@ class TreeRun {
     cluster.chunkservers = 4;
     cluster.mounts = 1 + kWritingMounts;
     cluster.client.names_local = seed % 4 != 0;
+    cluster.client.hard = options.hard;
     if (codes_chunks(seed)) code_quickly(cluster);
     return cluster;
   }

@@ -80,7 +80,7 @@ Result<MemoryFileSystem::Inode*> MemoryFileSystem::writable(HandleId id) {
   return find(handle->second.inode);
 }
 
-Task<Result<Payload>> MemoryFileSystem::read(HandleId id, uint64_t offset, uint32_t size) {
+Task<Result<Payload>> MemoryFileSystem::read(HandleId id, uint64_t offset, uint32_t size, RequestId) {
   auto handle = handles_.find(id);
   if (handle == handles_.end()) co_return Error(ErrorCode::kBadHandle);
   InodeId wanted = handle->second.inode;
@@ -129,7 +129,7 @@ Task<Result<uint64_t>> MemoryFileSystem::append(HandleId id, Buffer data, StillW
   co_return at;
 }
 
-Task<Result<void>> MemoryFileSystem::flush(HandleId id) {
+Task<Result<void>> MemoryFileSystem::flush(HandleId id, RequestId) {
   auto handle = handles_.find(id);
   if (handle == handles_.end()) co_return Error(ErrorCode::kBadHandle);
   if (handle->second.flags.write) co_await may_begin(&MemoryFileSystem::held_writes_, handle->second.inode);

@@ -77,15 +77,15 @@ class MemoryFileSystem final : public FileSystem {
 
   Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags, RequestId request = 0) override;
   Result<HandleId> opened_by_create(InodeId inode, OpenFlagsFs flags) override;
-  Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size) override;
+  Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size, RequestId request = 0) override;
   Task<Result<Attributes>> prepare_write(HandleId handle, StillWanted wanted) override;
   Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {},
                            RequestId request = 0) override;
-  Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data) override {
+  Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data, RequestId = 0) override {
     return write(handle, offset, std::move(data));
   }
   Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {}, RequestId request = 0) override;
-  Task<Result<void>> flush(HandleId handle) override;
+  Task<Result<void>> flush(HandleId handle, RequestId request = 0) override;
   Task<Result<void>> fsync(HandleId handle, bool data_only, RequestId request = 0) override;
   Task<Result<void>> fsync_directory(InodeId directory, RequestId request = 0) override;
   Task<void> release(HandleId handle) override;

@@ -70,11 +70,13 @@ MachineFacts look_at_machine() {
   facts.lacks_fusermount = ::geteuid() != 0 && !find_program("fusermount3");
   facts.request_timeout_warning = request_timeout_warning(file_end("/proc/sys/fs/fuse/max_request_timeout", kKiB),
                                                           file_end("/proc/sys/fs/fuse/default_request_timeout", kKiB));
+  const std::string panics = hung_task_warning(file_end("/proc/sys/kernel/hung_task_panic", kKiB));
   for (const KernelMount& mount : kernel_mounts()) {
     const std::optional<MountRecord> record = record_of(mount);
     if (record) facts.missing_features += record->missing_features + ',';
     const Result<void> runs = record ? check_not_stopped(*record) : Result<void>();
     if (!runs) facts.stopped_mounts.push_back(mount.mountpoint + ": " + runs.error().context);
+    if (!panics.empty() && record && runs && is_on_hard_mount(mount.mountpoint)) facts.hung_task_warning = panics;
     if (!record && is_dead_mount(mount.mountpoint)) facts.dead_mounts.push_back(mount.mountpoint);
   }
   return facts;
@@ -95,6 +97,9 @@ void check_machine(const MachineFacts& facts, Diagnosis& diagnosis) {
   check_kernel(facts, diagnosis);
   if (!facts.request_timeout_warning.empty())
     add("request_timeout", true, facts.request_timeout_warning, "set both sysctls fs.fuse.*_request_timeout to 0");
+  if (!facts.hung_task_warning.empty())
+    add("hung_task_panic", true, facts.hung_task_warning,
+        "set the sysctl kernel.hung_task_panic to 0, or mount with -o soft");
   if (facts.files_max < kMountFilesMin) {
     add("open_files", true,
         fmt::format("a process may open only {} files, which limits a mount's connections", facts.files_max),

@@ -15,6 +15,7 @@ struct MachineFacts {
   std::string fuse_error;  // why /dev/fuse cannot be opened; empty: it can
   bool lacks_fusermount = false;
   std::string request_timeout_warning;
+  std::string hung_task_warning;  // only with a hard mount
   uint64_t files_max = 0;
   uint64_t memory_bytes = 0;
   std::vector<std::string> failed_units;

@@ -44,7 +44,7 @@ Task<void> CloseReports::report_while_waiting() {
   while (!waiting_.empty()) {
     const Result<void> slept = co_await tasks_.sleep_for(has_failed_ ? kCloseReportRetry : kCloseReportPeriod);
     if (!slept) break;
-    co_await report(master_.request_deadline());
+    co_await report(master_.patience().ordinary_deadline());
   }
   has_task_ = false;
 }
@@ -70,7 +70,7 @@ std::vector<InodeId> CloseReports::take_committed() {
 
 Task<void> CloseReports::report(TimePoint deadline) {
   if (waiting_.empty() && reporting_.free() > 0) co_return;
-  const Result<Semaphore::Permit> turn = co_await reporting_.acquire_until(1, world_.clock(), deadline);
+  const Result<Semaphore::Permit> turn = co_await reporting_.acquire_until(1, master_.patience(), deadline);
   for (bool goes_on = turn.has_value(); goes_on;) {
     std::vector<InodeId> files = take_committed();
     if (files.empty()) break;

@@ -9,6 +9,7 @@
 #include "common/proto/messages.h"
 #include "common/runtime/clock.h"
 #include "common/runtime/task.h"
+#include "fs/client/data/patience.h"
 
 namespace cairn {
 
@@ -21,6 +22,10 @@ class ChunkMaster {
   // Returns the chunk's grant with a new capability.
   virtual Task<Result<ChunkGrant>> renew_grant(RenewGrantRequest request) = 0;
   virtual Task<Result<EmptyReply>> report_bad_replica(ReportBadReplicaRequest request, TimePoint deadline) = 0;
+  // Whether the file's chunk at `index` is lost or damaged, so that no returning server would help. False if unknown.
+  // `chunk`: the one that this mount writes there, perhaps without a commit so far; 0: none.
+  virtual Task<bool> has_lost(InodeId inode, uint64_t index, ChunkId chunk) = 0;
+  virtual Patience& patience() = 0;
 };
 
 }  // namespace cairn

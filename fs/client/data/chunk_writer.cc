@@ -18,6 +18,7 @@ namespace cairn {
 namespace {
 constexpr Duration kCapabilityAge = std::chrono::minutes(20);  // they are valid for an hour
 constexpr Duration kRepairPause = std::chrono::milliseconds(200);
+constexpr Duration kCheckLossEvery = std::chrono::seconds(5);
 constexpr Duration kAnotherWithin = std::chrono::seconds(1);
 constexpr Backoff kAnotherPauses(10ms, 2s);
 constexpr uint32_t kAnothersWithoutPause = 100;  // all chunks that GrantPool has in advance may be on a lost server
@@ -204,6 +205,7 @@ Task<void> ChunkWriter::attempt(RetainedWrites::Range writes, TransferWindow::Ti
     note_acks(answers.acks);
     if (all_accepted(chain, answers)) {
       lacks_room_ = false;
+      space_.reset();
       writes_.accepted(writes);
       --sending_;
       changed_.notify_all();
@@ -401,6 +403,7 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::o
   for (const ReplicaAddress& replica : grant_.replicas) {
     if (lacks_room_ && servers_.slow(replica.address) && failed.size() > 1) std::erase(failed, replica.server);
   }
+  if (lacks_room_ && space_.note_full()) end_patient_waits();
   const bool is_fenced = failed.empty() && error && error->code == ErrorCode::kUnauthorized;
   const bool news = !is_fenced && servers_.is_news(failed.empty() ? ServerId() : failed.front());
   log_at(news ? LogLevel::kWarning : LogLevel::kDebug, "client.replica_failed",
@@ -429,6 +432,7 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::o
           if (replaced) break;
         }
       }
+      if (master_.patience().is_hard()) co_await judge_refusal(reply.error());
       Result<void> slept = co_await tasks_.sleep_for(kRepairPause);
       if (!slept) break;
       continue;
@@ -447,6 +451,27 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::o
       send(again);  // waits for the end of the repair
   }
   repairing_ = false;
+  changed_.notify_all();
+}
+
+Task<void> ChunkWriter::judge_refusal(Error refusal) {
+  if (waits_for_room(refusal)) {
+    lacks_room_ = true;
+    if (space_.note_full()) end_patient_waits();
+    co_return;
+  }
+  space_.reset();
+  master_.patience().note_outage("chunkservers", refusal);
+  const bool is_replaceable = spares_.take && writes_.synced() == 0;
+  if (is_replaceable || world_.clock().now() < check_loss_at_) co_return;
+  check_loss_at_ = world_.clock().now() + kCheckLossEvery;
+  const bool is_lost = co_await master_.has_lost(owner_.inode, owner_.index, grant_.chunk);
+  if (is_lost) end_patient_waits();
+}
+
+void ChunkWriter::end_patient_waits() {
+  if (!master_.patience().is_hard()) return;
+  ++patient_waits_ended_;
   changed_.notify_all();
 }
 
@@ -530,8 +555,9 @@ Error ChunkWriter::too_late() const {
 
 Task<Result<void>> ChunkWriter::wait_until(TimePoint deadline) {
   if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled);
-  Result<void> changed = co_await changed_.wait_until(world_.clock(), deadline);
-  if (!changed) co_return too_late();
+  const uint64_t ended = patient_waits_ended_;
+  Result<void> changed = co_await changed_.wait_until(master_.patience(), deadline);
+  if (!changed || (Patience::is_patient(deadline) && ended != patient_waits_ended_)) co_return too_late();
   co_return changed;
 }
 
@@ -610,7 +636,7 @@ Task<Result<void>> ChunkWriter::sync(TimePoint deadline) {
       Result<void> waited = co_await wait_until(deadline);
       if (!waited) co_return waited;
     }
-    if (world_.clock().now() >= deadline) co_return too_late();
+    if (master_.patience().is_over(deadline)) co_return too_late();
   }
   co_return Result<void>();
 }

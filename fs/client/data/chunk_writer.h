@@ -158,6 +158,10 @@ class ChunkWriter {
   void note_synced(uint64_t sequence);
   void note_acks(const std::vector<ReplicaAck>& acks);
   void break_with(Error error);
+  // On a hard mount, decides whether waiting can still help after the masters' `refusal` of a repair.
+  Task<void> judge_refusal(Error refusal);
+  // The servers are full, or the chunk is lost: ends the waits that have patient deadlines.
+  void end_patient_waits();
   Task<Result<void>> wait_until(TimePoint deadline);
   // The error at a deadline. The data is kept, and sent again.
   Error too_late() const;
@@ -184,6 +188,9 @@ class ChunkWriter {
   TimePoint granted_at_{};
   bool repairing_ = false;
   bool lacks_room_ = false;  // its servers had no free space for the last writes
+  SpaceWait space_{master_.patience()};
+  TimePoint check_loss_at_{};
+  uint64_t patient_waits_ended_ = 0;  // how often
   std::optional<Error> broken_;
   Condition changed_;
   TaskGroup tasks_;

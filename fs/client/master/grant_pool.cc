@@ -44,7 +44,9 @@ GrantPool::Kind& GrantPool::kind_of(Goal goal, uint8_t min_copies) {
 Task<Result<ChunkGrant>> GrantPool::take(Goal goal, uint8_t min_copies, TimePoint deadline) {
   Kind& kind = kind_of(goal, min_copies);
   uint64_t rounds = kind.rounds;
-  TimePoint until = std::min(world_.clock().now() + kServersWait, deadline);
+  Patience& patience = master_.patience();
+  const TimePoint until = Patience::unless_patient(patience.now() + kServersWait, deadline);
+  SpaceWait space(patience);
   Error too_late(ErrorCode::kTimeout, "the masters did not assign a chunk in time");
   std::optional<ChunkGrant> grant;
   for (grant = next(kind); !grant; grant = next(kind)) {
@@ -52,23 +54,28 @@ Task<Result<ChunkGrant>> GrantPool::take(Goal goal, uint8_t min_copies, TimePoin
     // a server in them has become silent, it is worth asking again.
     if (!kind.asking && kind.rounds > rounds && kind.last_error) {
       const Error error = *kind.last_error;
-      if (waits_for_room(error)) {
+      if (waits_for_room(error) && Patience::is_patient(deadline)) {
+        if (space.note_full()) co_return Error(ErrorCode::kNoSpace, error.context);
+      } else if (waits_for_room(error)) {
         too_late = Error(ErrorCode::kNoSpace, error.context);
-      } else if (error.code != ErrorCode::kTooFewReplicas || world_.clock().now() >= until) {
+      } else if (error.code != ErrorCode::kTooFewReplicas || patience.is_over(until)) {
         co_return error;
+      } else {
+        space.reset();
+        patience.note_outage("chunkservers", error);
       }
       Result<void> slept = co_await tasks_.sleep_for(kRefillAgain);
       if (!slept) co_return slept.error();
       rounds = kind.rounds;
       continue;
     }
-    if (world_.clock().now() >= deadline) co_return too_late;
+    if (patience.is_over(deadline)) co_return too_late;
     if (!kind.asking) {
       kind.asking = true;
       tasks_.spawn(refill(goal, min_copies));
     }
     if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled);
-    Result<void> answered = co_await kind.answered.wait_until(world_.clock(), deadline);
+    Result<void> answered = co_await kind.answered.wait_until(patience, deadline);
     if (!answered) co_return too_late;
   }
   if (kind.ready.size() < kind.batch / 2 && !kind.asking) {  // refill before it is empty
@@ -88,6 +95,19 @@ Task<Result<ChunkGrant>> GrantPool::take_after_failure(TimePoint failed_taken_at
   }
   Result<ChunkGrant> grant = co_await take(goal, min_copies, deadline);
   co_return grant;
+}
+
+// The grants in the pool prove nothing: they may be older than the outage.
+Task<void> GrantPool::wait_for_servers(Goal goal, uint8_t min_copies, TimePoint deadline) {
+  for (Result<void> slept; slept && !master_.patience().is_over(deadline);) {
+    GrantChunksOp op{.goal = goal, .min_copies = min_copies};
+    op.placements.resize(1);
+    const Result<MutationReply> reply = co_await master_.mutate(std::move(op));
+    if (reply && !reply->grants.empty()) give_back({reply->grants.front().chunk});
+    if (!reply.failed_with(ErrorCode::kTooFewReplicas) || waits_for_room(reply.error())) co_return;
+    master_.patience().note_outage("chunkservers", reply.error());
+    slept = co_await tasks_.sleep_for(kRefillAgain);
+  }
 }
 
 Task<void> GrantPool::refill(Goal goal, uint8_t min_copies) {

@@ -150,7 +150,7 @@ Task<Result<void>> Journal::wait_for_room(TimePoint deadline) {
     bool old = !entries_.empty() && entries_.front().added + kJournalAgeMax < world_.clock().now();
     if (entries_.size() < kJournalWaitingMax && bytes_ < kJournalBytesMax && !old) co_return Result<void>();
     const NamedWait wait(world_.executor().causes(), world_.clock());
-    Result<void> waited = co_await news_.wait_until(world_.clock(), deadline);
+    Result<void> waited = co_await news_.wait_until(master_.patience(), deadline);
     wait.end(WaitKind::kMemory);
     if (!waited) co_return Error(ErrorCode::kIo, "the masters did not accept earlier changes in time");
   }
@@ -186,7 +186,7 @@ Task<Result<MutationReply>> Journal::commit(CommitOp op, bool urgent, TimePoint 
   append({.entry = std::move(entry), .touched = {id}, .outcome = outcome});
   if (urgent) hurry(last_);
   while (!outcome->known) {
-    Result<void> waited = co_await news_.wait_until(world_.clock(), deadline);
+    Result<void> waited = co_await news_.wait_until(master_.patience(), deadline);
     if (!waited) co_return Error(ErrorCode::kIo, "the masters did not accept the change in time");
     if (tasks_.stop_requested() && !outcome->known) co_return Error(ErrorCode::kCancelled);
   }
@@ -201,7 +201,7 @@ Task<Result<void>> Journal::wait_for(uint64_t place, TimePoint deadline) {
   hurry(place);
   uint64_t losses = losses_;
   while (acknowledged_ < place && losses == losses_) {
-    Result<void> waited = co_await news_.wait_until(world_.clock(), deadline);
+    Result<void> waited = co_await news_.wait_until(master_.patience(), deadline);
     if (!waited) co_return Error(ErrorCode::kIo, "the masters did not accept earlier changes in time");
     if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled);
   }

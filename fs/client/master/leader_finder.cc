@@ -214,6 +214,7 @@ void LeaderFinder::heard(Master& master, const MasterStatusReply& status) {
   }
   bool newer = status.term > term_ || (!leader_ && status.term == term_);
   if (status.leading && (newer || leader_ == &master)) {
+    silent_since_.reset();
     members_ = std::move(members);
     probe_pause_ = std::clamp<Duration>(std::chrono::milliseconds(status.probe_ms), kLeaderProbe, kProbePeriodMax);
     return lead(master, status.term);
@@ -229,6 +230,7 @@ void LeaderFinder::heard(Master& master, const MasterStatusReply& status) {
 Task<void> LeaderFinder::ask_status(Master& master) {
   if (master.asking) co_return;
   master.asking = true;
+  if (!silent_since_ && (!leader_ || leader_ == &master)) silent_since_ = world_.clock().now();
   // A master that has missed the short deadline may only be slow or far away, and must still be found.
   const Duration limit = master.trouble.empty() || leader_ == &master ? kStatusDeadline : kMasterAttempt;
   RpcClient::CallOptions options{.deadline = world_.clock().now() + limit};

@@ -81,6 +81,8 @@ class LeaderFinder {
   // `deadline`, or the end of that limit for a wait that begins now.
   TimePoint shortened(TimePoint deadline) const;
 
+  // For how long this client has asked in vain whether a master leads; zero if the leader answers.
+  Duration silence() const { return silent_since_ ? world_.clock().now() - *silent_since_ : Duration::zero(); }
   // The first master's error, if all of them refuse this client.
   std::optional<Error> refused_by_all() const;
 
@@ -147,6 +149,7 @@ class LeaderFinder {
   uint64_t term_ = 0;
   uint64_t moves_ = 0;     // number of leaders found
   TimePoint let_in_at_{};  // when a master last accepted this client
+  std::optional<TimePoint> silent_since_;
   bool seeking_ = false;
   std::optional<Duration> wait_max_;
   TimePoint next_doubt_{};
@@ -181,6 +184,7 @@ Task<Result<typename Method<Request>::Reply>> LeaderFinder::ask_once(Request req
     auto answer = co_await typed_call(master->client, std::move(request), options);
     if (answer) {
       let_in_at_ = world_.clock().now();
+      silent_since_.reset();
       co_return std::move(answer->reply);
     }
     error = judged(*master, answer.error());

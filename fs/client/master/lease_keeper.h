@@ -80,7 +80,7 @@ class LeaseKeeper {
   uint64_t tenure(const Inode& inode) const { return exclusive(inode) ? inode.lease.tenure : 0; }
 
   // Waits until a recall or a lease of any inode has changed. kTimeout at the deadline.
-  Task<Result<void>> wait_news(TimePoint deadline) { return news_.wait_until(world_.clock(), deadline); }
+  Task<Result<void>> wait_news(TimePoint deadline) { return news_.wait_until(master_.patience(), deadline); }
   void tell_news() { news_.notify_all(); }
   // For the handler of a recall that takes the lease away: its answer will include these chunks.
   void released(Inode& inode, std::vector<ReleasedChunk> chunks);

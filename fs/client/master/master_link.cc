@@ -6,6 +6,7 @@
 
 #include "common/base/error_words.h"
 #include "common/base/log.h"
+#include "common/coding/code.h"
 #include "common/namespace/operations.h"
 #include "fs/client/trees/quota_retry.h"
 
@@ -14,6 +15,7 @@ namespace cairn {
 namespace {
 constexpr Duration kActivityWait = 2s;  // a later report is useless
 constexpr Duration kRatesWait = 2s;     // the question is repeated anyway
+constexpr Duration kAwayAfter = 2s;     // an election takes about a second
 constexpr Duration kCloseWait = std::chrono::seconds(2);
 // Margin for clocks of two machines that drift apart: 1 % of the session's time, plus this.
 constexpr Duration kValidMargin = std::chrono::milliseconds(200);
@@ -24,6 +26,7 @@ constexpr Duration kRenewPeriodMax = std::chrono::seconds(3);
 MasterLink::MasterLink(World& world, ClientOptions options)
     : world_(world),
       options_(std::move(options)),
+      patience_(world.clock(), options_.request_timeout, options_.hard),
       masters_(world, options_.masters, options_.program),
       started_(world.clock().now()),
       replaced_(world.executor()),
@@ -187,21 +190,35 @@ Task<Result<void>> MasterLink::wait_valid(TimePoint deadline) {
   while (suspended() && !tasks_.stop_requested()) {
     if (shut_out_) co_return *shut_out_;
     deadline = masters_.shortened(deadline);
-    if (world_.clock().now() >= deadline)
-      co_return Error(ErrorCode::kIo, "the masters did not renew the session in time");
+    if (patience_.is_over(deadline)) co_return Error(ErrorCode::kIo, "the masters did not renew the session in time");
     std::optional<Error> refusal = masters_.refused_by_all();
     if (refusal) co_return Error(ErrorCode::kIo, refusal->message());
     if (!wanted_valid_) {
       wanted_valid_ = true;
       renew_soon();
     }
-    (void)co_await valid_.wait_until(world_.clock(), deadline);
+    (void)co_await valid_.wait_until(patience_, deadline);
   }
   co_return tasks_.stop_requested() ? Result<void>(ErrorCode::kCancelled) : Result<void>();
 }
 
+void MasterLink::soften() {
+  patience_.soften();
+  valid_.notify_all();
+}
+
+bool MasterLink::masters_are_away() const {
+  return patience_.is_hard() && masters_.silence() >= kAwayAfter && !shut_out_ && !masters_.refused_by_all();
+}
+
+// A leader that is found gets a renewal immediately.
+Task<void> MasterLink::wait_while_cut_off(TimePoint deadline) {
+  while (is_cut_off() && !patience_.is_over(deadline))
+    (void)co_await valid_.wait_until(patience_, deadline);
+}
+
 Task<Result<MutationReply>> MasterLink::mutate(MetaOp op, RequestId request, SessionId only_in) {
-  const TimePoint deadline = world_.clock().now() + options_.request_timeout;
+  const TimePoint deadline = request_deadline(request);
   for (QuotaRetry retry;;) {
     // If this machine was asleep, the masters may have ended the session. Find out before sending the change: if an
     // attempt gets no answer, it would remain unknown whether the change was made. If the session does not become
@@ -211,7 +228,7 @@ Task<Result<MutationReply>> MasterLink::mutate(MetaOp op, RequestId request, Ses
     Result<MutationReply> reply = co_await mutate_until(op, deadline, {.request = request, .only_in = only_in});
     if (reply.failed_with(ErrorCode::kSessionEnded) && session != session_) continue;
     const std::optional<Duration> pause = reply ? std::nullopt : retry.pause_after(reply.error());
-    if (!pause || world_.clock().now() + *pause >= deadline) co_return reply;
+    if (!pause || patience_.is_over(deadline, *pause)) co_return reply;
     Result<void> slept = co_await tasks_.sleep_for(*pause);
     if (!slept) co_return reply;
   }
@@ -225,7 +242,7 @@ Task<Result<void>> MasterLink::wait_replaced(TimePoint deadline) {
   while (replacing_ && !tasks_.stop_requested()) {
     if (shut_out_) co_return *shut_out_;
     deadline = masters_.shortened(deadline);
-    Result<void> waited = co_await replaced_.wait_until(world_.clock(), deadline);
+    Result<void> waited = co_await replaced_.wait_until(patience_, deadline);
     if (!waited) co_return Error(ErrorCode::kUnavailable, "the masters did not open a session in time");
   }
   co_return Result<void>();
@@ -278,6 +295,7 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
   MutateRequest request{.session = session_, .now = now(), .op = std::move(op), .origin = std::move(origin)};
   SentChange sent;
   number(request, tag, sent);
+  deadline = Patience::for_request(deadline, 0);  // later calls depend on the outcome
   Result<MutationReply> result(ErrorCode::kIo);
   bool unknown = false;  // an attempt without an answer may have made the change
   std::string obstacle;  // why the masters have put it off
@@ -285,7 +303,7 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
     request.first_unacknowledged =
         in_flight_.empty() ? request.sequence : std::min(*in_flight_.begin(), request.sequence);
     requests_.add();
-    auto reply = co_await masters_.ask_once(request, deadline);
+    auto reply = co_await masters_.ask_once(request, patience_.for_attempt(deadline));
     if (reply) {
       saw_changes(*reply);
       result = std::move(*reply);
@@ -330,8 +348,10 @@ Task<bool> MasterLink::may_retry(Error error, TimePoint deadline, SessionId used
     if (!replaced) co_return false;
   } else if (!is_masters_trouble(error.code)) {
     co_return false;
+  } else if (Patience::is_patient(deadline) || masters_are_away()) {  // not for a poll that had nothing to report
+    patience_.note_outage("masters", error);
   }
-  co_return world_.clock().now() < deadline;
+  co_return !patience_.is_over(deadline);
 }
 
 Task<void> MasterLink::replace_session() {
@@ -342,6 +362,7 @@ Task<void> MasterLink::replace_session() {
     Result<void> opened = co_await try_open_session(world_.clock().now() + attempt);
     if (opened) break;
     log_warning("client.no_session", "error={}", quoted(opened.error().message()));
+    patience_.note_outage("masters", opened.error());
     const bool refused = opened.failed_with(ErrorCode::kAccess) || opened.failed_with(ErrorCode::kUnauthorized) ||
                          opened.failed_with(ErrorCode::kWrongCluster);
     shut_out_ = refused ? std::optional(opened.error()) : std::nullopt;
@@ -504,6 +525,25 @@ Task<Result<ChunkGrant>> MasterLink::renew_grant(RenewGrantRequest request) {
 
 Task<Result<EmptyReply>> MasterLink::report_bad_replica(ReportBadReplicaRequest request, TimePoint deadline) {
   return ask_until(request, deadline);
+}
+
+Task<bool> MasterLink::has_lost(InodeId inode, uint64_t index, ChunkId chunk) {
+  const TimePoint deadline = world_.clock().now() + kMasterAttempt;
+  // Not ask_until(), which would first wait for the journal.
+  const InfoRequest request{.inode = inode, .first_index = index, .count = 1};
+  const Result<InfoReply> info = co_await masters_.ask_once(request, deadline);
+  if (!info) co_return false;
+  if (info->chunks.empty() || info->chunks.front().index != index || (chunk && info->chunks.front().chunk != chunk)) {
+    if (!chunk) co_return false;
+    const Result<ChunkGrant> grant = co_await ask_until(RenewGrantRequest{.chunk = chunk}, deadline);
+    co_return grant && grant->replicas.empty();
+  }
+  const ChunkInfo& found = info->chunks.front();
+  const auto may_return = [](const ReplicaInfo& one) {
+    return one.server && one.state != "bad" && one.state != "missing";
+  };
+  const std::optional<Code> code = code_numbered(found.code);
+  co_return std::ranges::count_if(found.replicas, may_return) < (code ? code->data : 1);
 }
 
 void MasterLink::set_closing(bool closing) {

@@ -6,9 +6,8 @@
 // session's time, less a margin for clocks that drift apart. After that the session is suspended until a renewal has
 // succeeded and all missed recalls are known (before_resuming()).
 //
-// Event-loop thread only. Calls end within ClientOptions::request_timeout: with the answer, with the master's error, or
-// with an error for which is_masters_trouble() is true if no master answered in time. A change may then still have been
-// made.
+// Event-loop thread only. Calls end by their deadlines (Patience): with the answer, with the master's error, or with an
+// error for which is_masters_trouble() is true if no master answered in time. A change may then still have been made.
 #pragma once
 
 #include <cstdint>
@@ -105,10 +104,19 @@ class MasterLink final : public ChunkMaster {
   // succeeds instead: session() is 0, and calls wait as if a session had ended.
   Task<Result<void>> open_session();
 
+  // ---- waiting for servers
+  Patience& patience() override { return patience_; }
+  const Patience& patience() const { return patience_; }
+  // For an operation that begins now. See Patience::deadline().
+  TimePoint request_deadline(RequestId request = 0) const { return patience_.deadline(request); }
+  // See FileSystem for these.
+  void soften();
+  bool masters_are_away() const;
+  bool is_cut_off() const { return masters_are_away() && suspended(); }
+  Task<void> wait_while_cut_off(TimePoint deadline);
+
   // ---- the session of the mount's previous process
   // Everything in it is committed before a request is sent.
-  // For an operation that begins now.
-  TimePoint request_deadline() const { return world_.clock().now() + options_.request_timeout; }
   StateMemory& memory() { return *options_.memory; }
   bool has_previous_session() const { return bool{session_record_}; }
   // Instead of open_session(). The session is suspended until its first renewal.
@@ -147,15 +155,14 @@ class MasterLink final : public ChunkMaster {
   Task<Result<MutationReply>> mutate_in(SessionId session, MetaOp op);
 
   // ---- see FileSystem::abandon(). A change for such a request fails with kInterrupted, unless it was sent before.
-  void abandon(RequestId request) { abandoned_.insert(request); }
-  void forget_abandoned(RequestId request) { abandoned_.erase(request); }
-  bool any_abandoned() const { return !abandoned_.empty(); }
-  bool is_abandoned(RequestId request) const { return abandoned_.contains(request); }
+  bool any_abandoned() const { return patience_.any_abandoned(); }
+  bool is_abandoned(RequestId request) const { return patience_.is_abandoned(request); }
 
   // ---- ChunkMaster
   Task<Result<OpenChunkReply>> replica_failed(ReplicaFailedRequest request) override;
   Task<Result<ChunkGrant>> renew_grant(RenewGrantRequest request) override;
   Task<Result<EmptyReply>> report_bad_replica(ReportBadReplicaRequest request, TimePoint deadline) override;
+  Task<bool> has_lost(InodeId inode, uint64_t index, ChunkId chunk) override;
 
   // ---- validity of the session, and of data under leases
   bool suspended() const { return valid_left() <= Duration::zero(); }
@@ -246,6 +253,7 @@ class MasterLink final : public ChunkMaster {
 
   World& world_;
   ClientOptions options_;
+  Patience patience_;
   LeaderFinder masters_;
   MasterClock clock_;
   SessionId session_;
@@ -265,7 +273,6 @@ class MasterLink final : public ChunkMaster {
   uint64_t next_sequence_ = 1;
   std::set<uint64_t> in_flight_;
   std::set<uint64_t> creating_;  // those of them that create an open file
-  std::set<RequestId> abandoned_;
   Record session_record_;
   boost::intrusive::list<SentChange, boost::intrusive::constant_time_size<false>> sent_;
   std::multimap<uint64_t, StateMemory::Found<KeptChange>> inherited_;  // by sequence
@@ -318,7 +325,7 @@ Task<Result<typename Method<Request>::Reply>> MasterLink::ask_until(Request requ
     SessionId used = session_;
     requests_.add();
     const TimePoint asked = world_.clock().now();
-    auto reply = co_await masters_.ask_once(request, deadline);
+    auto reply = co_await masters_.ask_once(request, patience_.for_attempt(deadline));
     if (reply) saw_changes(*reply);
     if (reply && about && !std::is_same_v<Request, ReadDirectoryRequest>) note_round_trip(world_.clock().now() - asked);
     // An answer to the previous session may contain leases, which have ended with it.

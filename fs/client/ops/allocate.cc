@@ -16,6 +16,10 @@ Task<Result<void>> room_for(Client& client, const Inode& inode, uint64_t offset,
   uint64_t missing = std::max(behind, length - std::min(length, seen.allocated_bytes));
   if (missing == 0 || client.free_space.take(missing, client.world.clock().now())) co_return Result<void>();
   Result<StatFsReply> space = co_await stat_fs(client, inode.id());
+  if (space && missing > space->free_bytes && client.is_hard()) {  // servers that are down do not count
+    co_await client.grants.wait_for_servers(seen.goal, seen.min_copies, client.for_writers.deadline());
+    space = co_await stat_fs(client, inode.id());
+  }
   if (!space) co_return space.error();
   if (missing > space->free_bytes) co_return Error(ErrorCode::kNoSpace, "the cluster has too little free space");
   client.free_space.heard(space->free_bytes - missing, client.world.clock().now());

@@ -31,7 +31,7 @@ Task<Result<void>> wait_for_abandoned_change(Client& client, InodeId parent, std
   const TimePoint deadline = client.master.request_deadline();
   Result<void> slept;
   while (slept && client.master.any_abandoned() && client.names.changing(parent, name)) {
-    if (client.world.clock().now() >= deadline)
+    if (client.master.patience().is_over(deadline))
       co_return Error(ErrorCode::kIo, "the masters did not answer an earlier change of this name in time");
     slept = co_await client.tasks.sleep_for(kAbandonedChangePoll);
   }

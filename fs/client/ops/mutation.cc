@@ -64,7 +64,7 @@ void take_name(Client& client, const NameChange& change, const MutationReply& re
 
 // Makes the change without asking the masters. No value: they must be asked.
 Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& op, RequestId request) {
-  TimePoint deadline = client.for_writers.deadline();
+  TimePoint deadline = client.for_writers.deadline(request);
   if (!client.journal.usable()) co_return std::nullopt;
   Result<void> room = co_await client.journal.wait_for_room(deadline);
   if (!room) co_return room.error();

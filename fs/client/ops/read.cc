@@ -16,7 +16,7 @@ bool covered(const Client& client, const Inode& inode) {
 }
 
 // Gets the attributes that belong to the current content, with a lease if possible.
-Task<Result<void>> prepare_read(Client& client, Inode& inode) {
+Task<Result<void>> prepare_read(Client& client, Inode& inode, RequestId request = 0) {
   Backoff pauses = kLeasePauses;
   int rounds = client.options.mountpoint.empty() ? 1 : kLeaseRounds;  // commands get no leases for reading
   for (int round = 0; round < rounds; ++round) {
@@ -29,7 +29,8 @@ Task<Result<void>> prepare_read(Client& client, Inode& inode) {
       Result<void> slept = co_await client.tasks.sleep_for(pauses.next());
       if (!slept) co_return slept;
     }
-    auto reply = co_await client.master.ask(GetAttributesRequest{.inode = inode.id()});
+    auto reply = co_await client.master.ask_until(GetAttributesRequest{.inode = inode.id()},
+                                                  client.master.request_deadline(request));
     if (!reply) co_return reply.error();
     client.view.hear(reply->attributes, reply->lease);
     // Do not wait for this: the kernel has locked the page of this very READ request, and the data read now is new.
@@ -39,7 +40,7 @@ Task<Result<void>> prepare_read(Client& client, Inode& inode) {
 }
 }  // namespace
 
-Task<Result<Payload>> read(Client& client, HandleId id, uint64_t offset, uint32_t size) {
+Task<Result<Payload>> read(Client& client, HandleId id, uint64_t offset, uint32_t size, RequestId request) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   bool no_atime = handle->flags.no_atime;
@@ -47,7 +48,7 @@ Task<Result<Payload>> read(Client& client, HandleId id, uint64_t offset, uint32_
   Using use(inode);
   while (inode.file->hold_reads && client.leases.recalling(inode))
     (void)co_await client.leases.wait_news(kNever);
-  Result<void> prepared = co_await prepare_read(client, inode);
+  Result<void> prepared = co_await prepare_read(client, inode, request);
   if (!prepared) co_return prepared.error();
   // Not earlier: new attributes would then invalidate the pages of this very request, and the kernel would repeat it.
   inode.file->pages_given = true;
@@ -55,7 +56,7 @@ Task<Result<Payload>> read(Client& client, HandleId id, uint64_t offset, uint32_
   if (!no_atime) client.view.note_read(seen, false);
   if (offset >= seen.size) co_return Payload{};
   uint32_t within = static_cast<uint32_t>(std::min<uint64_t>(size, seen.size - offset));
-  Result<Payload> data = co_await client.files.reader(inode).read(offset, within, seen.size);
+  Result<Payload> data = co_await client.files.reader(inode).read(offset, within, seen.size, request);
   // Without a lease, no recall would invalidate the kernel's pages.
   if (!covered(client, inode)) client.view.forget_pages(inode.id());
   // If read-ahead fails, the kernel asks for single pages.

@@ -1,7 +1,9 @@
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <utility>
 
+#include "common/runtime/scoped_timer.h"
 #include "fs/client/client.h"
 
 namespace cairn::ops {
@@ -10,7 +12,7 @@ namespace {
 // Waits until this mount's changes, up to the last one of the inode, are on the masters' disks. Changes that were lost
 // with a session are reported once.
 Task<Result<void>> sync_changes(Client& client, Inode& inode, RequestId request) {
-  Result<void> told = co_await client.journal.wait_told(inode.id(), client.for_writers.deadline());
+  Result<void> told = co_await client.journal.wait_told(inode.id(), client.for_writers.deadline(request));
   if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
   inode.synced = true;
   if (inode.losses.take_changes()) {
@@ -55,7 +57,7 @@ Task<Result<void>> sync_files(Client& client, std::vector<InodeId> trees, TimePo
   for (const FileSystem::Unsynced& file : dirty) {
     Inode* inode = client.inodes.find(file.inode);
     if (!inode || !inode->writer() || !inode->writer()->uncommitted()) continue;
-    if (client.world.clock().now() >= deadline)
+    if (client.master.patience().is_over(deadline))
       co_return Error(ErrorCode::kIo, std::to_string(client.unsynced().size()) + " files are not on disk yet");
     const Using use(*inode);
     const bool skipped = co_await is_outside(client, *inode, trees);
@@ -98,9 +100,26 @@ Task<Result<void>> report_losses_in(Client& client, std::vector<InodeId> trees) 
                                       "): find them in the mount's log, and write them again");
 }
 
-Task<Result<void>> sync_completely(Client& client, std::vector<InodeId> trees, TimePoint deadline) {
+// `done` is shared with the caller, which may stop waiting.
+Task<void> sync_with_mappings(Client& client, std::vector<InodeId> trees, TimePoint deadline,
+                              std::shared_ptr<Promise<void>> done) {
   co_await write_mappings_in(client, trees);
-  Result<void> done = co_await sync_files(client, trees, deadline);
+  Result<void> synced = co_await sync_files(client, std::move(trees), deadline);
+  done->set(std::move(synced));
+}
+
+Task<Result<void>> sync_completely(Client& client, std::vector<InodeId> trees, TimePoint deadline) {
+  const auto synced = std::make_shared<Promise<void>>(client.world.executor());
+  // On a hard mount, the sync of a file outlasts the deadline. Ending it would give errors to the file's programs.
+  const ScopedTimer timer(client.master.patience(), client.is_hard() ? deadline : kNever, [synced] {
+    synced->set(Error(ErrorCode::kIo, "the servers did not answer in time; the mount keeps the data"));
+  });
+  if (client.is_hard()) {
+    client.tasks.spawn(sync_with_mappings(client, trees, deadline, synced));
+  } else {
+    co_await sync_with_mappings(client, trees, deadline, synced);
+  }
+  Result<void> done = co_await synced->future();
   if (done) co_await client.closes.report(std::min(deadline, client.master.request_deadline()));
   if (done) done = co_await report_losses_in(client, std::move(trees));
   co_return done;
@@ -108,14 +127,14 @@ Task<Result<void>> sync_completely(Client& client, std::vector<InodeId> trees, T
 
 }  // namespace
 
-Task<Result<void>> flush(Client& client, HandleId id) {
+Task<Result<void>> flush(Client& client, HandleId id, RequestId request) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
   if (!handle->flags.write || !inode.writer()) co_return client.handles.check(id, FileLosses::Call::kClose);
   Using use(inode);
   Result<void> flushed;
-  if (!may_be_left(client, inode)) flushed = co_await inode.writer()->flush();
+  if (!may_be_left(client, inode)) flushed = co_await inode.writer()->flush(request);
   if (flushed) flushed = co_await inode.writer()->show_pages();
   Result<void> unseen = client.handles.check(id, FileLosses::Call::kClose);
   co_return flushed ? std::move(unseen) : std::move(flushed);
@@ -129,7 +148,7 @@ Task<Result<void>> fsync(Client& client, HandleId id, bool data_only, RequestId 
   handle->losses.begin_fsync();
   Result<void> synced;
   if (inode.writer()) {
-    synced = co_await inode.writer()->fsync(data_only);
+    synced = co_await inode.writer()->fsync(data_only, request);
     if (synced) synced = co_await inode.writer()->show_pages();
   }
   if (synced) synced = co_await sync_changes(client, inode, request);

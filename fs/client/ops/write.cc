@@ -26,7 +26,7 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
   Using use(inode);
   FileWriter& writer = client.files.writer(inode);
   if (writer.must_decode(offset, data.size())) {
-    const Result<void> decoded = co_await writer.decode(offset, data.size());
+    const Result<void> decoded = co_await writer.decode(offset, data.size(), request);
     if (!decoded) co_return decoded.error();
     handle = client.handles.find(id);
     if (!handle) co_return Error(ErrorCode::kBadHandle);
@@ -34,7 +34,7 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);  // other users of the handle need its errors
   Result<void> unseen = client.handles.report(id, FileLosses::Call::kWrite);
   if (!unseen) co_return unseen.error();
-  const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
+  const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite, request);
   if (!admitted) co_return admitted.error();
   Result<uint64_t> at = 0;
   const StillWanted allowed = [&] { return client.handles.may_change(id, FileLosses::Call::kWrite, wanted, unseen); };
@@ -148,25 +148,25 @@ Task<Result<uint64_t>> append(Client& client, HandleId id, Buffer data, StillWan
   return write_at(client, id, std::nullopt, std::move(data), std::move(wanted), request);
 }
 
-Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buffer data) {
+Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buffer data, RequestId request) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
   if (const Result<void> current = check_pages(client, inode, offset); !current) co_return current;
   Using use(inode);
   if (FileWriter& writer = client.files.writer(inode); writer.must_decode(offset, data.size())) {
-    const Result<void> decoded = co_await writer.decode_for_pages(offset, data.size());
+    const Result<void> decoded = co_await writer.decode_for_pages(offset, data.size(), request);
     if (!decoded) co_return decoded;
   }
   if (const bool urgent = client.leases.recalling(inode); !client.gate.is_open(urgent)) {
-    Result<void> open = co_await client.gate.wait_open(client.for_writers.deadline(), urgent);
+    Result<void> open = co_await client.gate.wait_open(client.for_writers.deadline(request), urgent);
     if (!open) co_return pages_lost(client, inode.id(), offset, open.error());
   }
   if (!client.handles.find(id)) co_return Error(ErrorCode::kBadHandle);
   const ChangeGate::Inside inside(client.gate);
   // The session may have ended during the waits.
   if (const Result<void> current = check_pages(client, inode, offset); !current) co_return current;
-  Result<void> written = co_await client.files.writer(inode).write_pages(offset, std::move(data));
+  Result<void> written = co_await client.files.writer(inode).write_pages(offset, std::move(data), request);
   co_return written;  // the kernel reports errors to programs that sync
 }
 

@@ -22,6 +22,16 @@ constexpr Duration kRaiseWait = std::chrono::seconds(45);
 constexpr Duration kMoveWait = std::chrono::seconds(20);            // for a chunk that its servers lack, or a shortage
 constexpr Duration kNoticeRepairsEvery = std::chrono::seconds(30);  // limits layout requests while a part is lost
 
+// Whether the replica is unreachable or busy, or in a version bump.
+bool is_replica_away(ErrorCode code) {
+  return code == ErrorCode::kUnavailable || code == ErrorCode::kTimeout || code == ErrorCode::kOverload ||
+         code == ErrorCode::kOldVersion;
+}
+
+void log_read_failure(InodeId inode, uint64_t index, const Error& error) {
+  log_warning("client.read_failed", "inode={} chunk_index={} error={}", inode, index, quoted(error.message()));
+}
+
 ChunkPlace place_of(const ChunkLocation& location) {
   return {.chunk = location.chunk,
           .version = location.version,
@@ -34,14 +44,14 @@ ChunkPlace place_of(const ChunkLocation& location) {
 }
 }  // namespace
 
-Task<Result<std::vector<ChunkLocation>>> ChunkFinder::ask_layout(uint64_t index) {
+Task<Result<std::vector<ChunkLocation>>> ChunkFinder::ask_layout(uint64_t index, RequestId call) {
   const LeaseKeeper& leases = shared_.leases;
   GetLayoutRequest request{.inode = inode_.id(), .first_index = LayoutCache::window_of(index), .count = kLayoutChunks};
   request.for_cache = shared_.cache.enabled();
   bool held = leases.usable(inode_);
   uint64_t recall = leases.last_recall(inode_);
   uint64_t forgotten = forgotten_;
-  auto reply = co_await shared_.master.ask(request);
+  auto reply = co_await shared_.master.ask_until(request, shared_.master.request_deadline(call));
   if (!reply) co_return reply.error();
   // Cache the answer only if the lease was held the whole time. One that came with this answer does not cover the
   // attributes that are cached here.
@@ -71,7 +81,7 @@ void ChunkFinder::forget_let_go() {
     layout_.forget(index);
 }
 
-Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index) {
+Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index, RequestId call) {
   ChunkPlace place;
   FileWriter* writer = inode_.writer();
   std::shared_ptr<ChunkWriter> open = writer ? writer->chunk(index) : nullptr;
@@ -81,7 +91,7 @@ Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index) {
     // replica that has restarted since may have lost what was not on disk.
     place.sequence = open->last_sequence();
     place.own = true;
-    Result<void> accepted = co_await open->wait_accepted(shared_.master.request_deadline());
+    Result<void> accepted = co_await open->wait_accepted(shared_.master.request_deadline(call));
     if (!accepted) co_return accepted.error();
     co_await open->renew_capability();
     place.chunk = open->grant().chunk;
@@ -99,7 +109,7 @@ Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index) {
   if (only && (only->unique_lineage || !shared_.cache.enabled())) co_return place_of(*only);
   std::vector<ChunkLocation> asked;
   if (!layout) {
-    Result<std::vector<ChunkLocation>> answer = co_await ask_layout(index);
+    Result<std::vector<ChunkLocation>> answer = co_await ask_layout(index, call);
     if (!answer) co_return answer.error();
     forget_let_go();  // again, for those closed meanwhile
     asked = std::move(*answer);
@@ -116,17 +126,40 @@ void ChunkFinder::notice_repairs(const ChunkParts& parts) {
   forget();
 }
 
-Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, Ask ask) {
+// A hard mount fails only after a whole series of rounds in which all servers have answered.
+Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, Ask ask, RequestId request) {
+  Patience& patience = shared_.master.patience();
+  for (;;) {
+    std::optional<Error> outage;
+    const Result<void> done = co_await ask_in_rounds(index, offset, ask, request, &outage);
+    if (done || !outage) co_return done;
+    bool gives_up = !patience.is_hard() || patience.is_abandoned(request);
+    if (!gives_up) gives_up = co_await shared_.master.has_lost(inode_.id(), index, {});
+    if (!gives_up) continue;
+    if (!patience.is_abandoned(request)) log_read_failure(inode_.id(), index, done.error());
+    co_return done;
+  }
+}
+
+Task<Result<void>> ChunkFinder::ask_in_rounds(uint64_t index, uint32_t offset, const Ask& ask, RequestId request,
+                                              std::optional<Error>* outage) {
   Clock& clock = shared_.world.clock();
+  Patience& patience = shared_.master.patience();
   Error last(ErrorCode::kIo);
-  const TimePoint began = clock.now();
+  TimePoint began = clock.now();
   TimePoint give_up = began + kMoveWait;
   bool passes = false;  // the last error is likely to end soon
   int rounds = kRoundsMax;
   ReportBadReplicaRequest too_new;  // the last replica with a higher version than the masters have named
   for (int round = 0; round <= rounds || (passes && clock.now() < give_up); ++round) {
-    Result<ChunkPlace> place = co_await find(index);
+    const TimePoint asked = clock.now();
+    Result<ChunkPlace> place = co_await find(index, request);
+    if (!place) outage->reset();
     if (!place) co_return place.error();
+    if (patience.is_hard()) {  // a wait for the masters does not count
+      began += clock.now() - asked;
+      give_up += clock.now() - asked;
+    }
     if (!place->chunk || offset >= place->limit) co_return Result<void>();
     place->renewed = round > 0;
     if (place->sequence == 0 && !place->parts) rounds = kRoundsWithoutSequence;
@@ -139,6 +172,10 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
       if (answered.failed_with(ErrorCode::kOldVersion))
         too_new = {.chunk = place->chunk, .version = place->version, .server = replica->server};
       replicas.failed(answered.error());
+      if (patience.is_hard() && is_replica_away(answered.code())) {
+        *outage = answered.error();
+        patience.note_outage("chunkservers", answered.error());
+      }
       // The next layout no longer names an outdated replica.
       if (answered.failed_with(ErrorCode::kMissingWrites) && !place->own) forget();
     }
@@ -150,15 +187,16 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
     if (writer && outdated && writer->superseded(index)) continue;
     std::shared_ptr<ChunkWriter> open = writer ? writer->chunk(index) : nullptr;
     if (last.code == ErrorCode::kOldVersion && open)
-      co_await open->refused_as_old(place->version, shared_.master.request_deadline());
+      co_await open->refused_as_old(place->version, shared_.master.request_deadline(request));
     passes = chunk_has_moved(last.code) || last.code == ErrorCode::kOverload;
     if (last.code == ErrorCode::kOldVersion) give_up = began + kRaiseWait;
     if (last.code == ErrorCode::kMissingWrites && open) {  // sync() sends them again
-      Result<void> synced = co_await open->sync(give_up);
+      Result<void> synced =
+          co_await open->sync(patience.is_hard() ? shared_.master.request_deadline(request) : give_up);
       passes = synced.has_value();
     }
     if (passes && round == 0) continue;  // usually the layout was outdated: retry immediately
-    if (!passes && round >= rounds) break;
+    if ((!passes && round >= rounds) || (*outage && patience.is_abandoned(request))) break;
     TimePoint until = clock.now() + kRoundPauses.after(static_cast<uint32_t>(round));
     Promise<void> pause(shared_.world.executor());
     Clock::TimerId timer = clock.call_at(until, [&pause] { pause.set({}); });
@@ -168,7 +206,7 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
   }
   if (last.code == ErrorCode::kOldVersion && too_new.server)
     co_await shared_.replicas.report_bad(too_new.chunk, too_new.version, too_new.server, last.code);
-  log_warning("client.read_failed", "inode={} chunk_index={} error={}", inode_.id(), index, quoted(last.message()));
+  if (!*outage) log_read_failure(inode_.id(), index, last);
   co_return Error(ErrorCode::kIo,
                   "chunk " + std::to_string(index) + " of inode " + to_string(inode_.id()) + ": " + last.message());
 }

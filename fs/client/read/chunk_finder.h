@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <vector>
 
 #include "common/rpc/transfer_window.h"
@@ -47,9 +48,10 @@ class ChunkFinder {
   ChunkFinder(ReaderShared& shared, Inode& inode) : shared_(shared), inode_(inode) {}
 
   // Calls `ask` for one replica after the other until one succeeds, with a new layout if that helps. Succeeds without a
-  // call if the file has no chunk at `index`, or the chunk has no data from `offset` on.
+  // call if the file has no chunk at `index`, or the chunk has no data from `offset` on. A hard mount goes on while
+  // servers are away, unless the chunk is lost or the `request` is abandoned.
   using Ask = std::function<Task<Result<void>>(ReplicaAddress, ChunkPlace)>;
-  Task<Result<void>> ask_replicas(uint64_t index, uint32_t offset, Ask ask);
+  Task<Result<void>> ask_replicas(uint64_t index, uint32_t offset, Ask ask, RequestId request = 0);
   // The first index from `index` to `last` that has a chunk; `last` + 1: none.
   Task<Result<uint64_t>> next_chunk(uint64_t index, uint64_t last, TimePoint deadline);
   // Fills the cache with the places of the first chunks. Ignores errors: a read asks again.
@@ -58,13 +60,16 @@ class ChunkFinder {
   void forget();
 
  private:
-  Task<Result<ChunkPlace>> find(uint64_t index);
+  // As many rounds as a soft mount makes. Sets `outage` to the last error that waiting could end.
+  Task<Result<void>> ask_in_rounds(uint64_t index, uint32_t offset, const Ask& ask, RequestId request,
+                                   std::optional<Error>* outage);
+  Task<Result<ChunkPlace>> find(uint64_t index, RequestId call);
   // Drops the cached layout of chunks that the writer no longer has open: the masters' records of them are newer.
   void forget_let_go();
   // While a part must be decoded, drops the cached layout now and then: no recall announces the part's new place.
   void notice_repairs(const ChunkParts& parts);
   // Requests the chunks of the window that contains `index`.
-  Task<Result<std::vector<ChunkLocation>>> ask_layout(uint64_t index);
+  Task<Result<std::vector<ChunkLocation>>> ask_layout(uint64_t index, RequestId call = 0);
 
   ReaderShared& shared_;
   Inode& inode_;

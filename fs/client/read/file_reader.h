@@ -34,7 +34,7 @@ class FileReader {
   FileReader(ReaderShared& shared, Inode& inode) : shared_(shared), inode_(inode), chunks_(shared, inode) {}
 
   // Reads [offset, offset + size), which must lie within the file's `file_bytes`.
-  Task<Result<Payload>> read(uint64_t offset, uint32_t size, uint64_t file_bytes);
+  Task<Result<Payload>> read(uint64_t offset, uint32_t size, uint64_t file_bytes, RequestId request = 0);
   // Where data (or a hole) begins in [offset, end); `end` if there is none.
   Task<Result<uint64_t>> seek(uint64_t offset, uint64_t end, bool data) {
     return search_data(shared_, chunks_, offset, end, data);
@@ -76,7 +76,7 @@ class FileReader {
   bool is_steady();
   std::optional<Payload> find_in_memory(RangeCache::Range wanted) const;
   // From fetched pieces, the disk cache or replicas.
-  Task<Result<Payload>> read_range(RangeCache::Range range);
+  Task<Result<Payload>> read_range(RangeCache::Range range, RequestId request);
   void read_ahead(uint64_t offset, uint32_t size);
   // Null: there is no memory for it, or it was requested before.
   FetchedPieces::PiecePtr add_piece(uint64_t offset, uint32_t size);
@@ -86,7 +86,7 @@ class FileReader {
   // Up to `size` bytes; empty if they must be read from a replica.
   Task<Buffer> take_fetched(FetchedPieces::PiecePtr piece, uint64_t offset, uint32_t size);
   // `ahead` is the piece that will get the data; null: a program waits for it.
-  Task<Result<Payload>> read_slice(uint64_t offset, uint32_t size, FetchedPieces::Piece* ahead);
+  Task<Result<Payload>> read_slice(uint64_t offset, uint32_t size, FetchedPieces::Piece* ahead, RequestId request = 0);
   Task<Result<void>> read_from(ReplicaAddress replica, ChunkPlace place, uint64_t offset, uint32_t size,
                                FetchedPieces::Piece* ahead, Payload* out);
   Task<Result<void>> read_chunk(ReplicaAddress replica, ChunkPlace place, uint32_t offset, uint32_t size, Payload* out,

@@ -13,8 +13,9 @@ namespace cairn {
 
 class ChangeGate {
  public:
-  explicit ChangeGate(World& world)
-      : clock_(world.clock()), causes_(world.executor().causes()), changed_(world.executor()) {}
+  // `clock` must know the deadlines of the waits (Patience).
+  ChangeGate(World& world, Clock& clock)
+      : clock_(clock), causes_(world.executor().causes()), changed_(world.executor()) {}
 
   // ---- for changes
   // `urgent`: a recall waits for it. Such changes pass until the gate is sealed.

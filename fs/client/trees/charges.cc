@@ -119,7 +119,7 @@ Task<Result<std::optional<Charge>>> Charges::prepare_local_change(const MetaOp& 
       done = co_await escrow_.provide(std::move(*charge), deadline);
     }
     // The masters may have a better reason than the quota, such as a name that exists.
-    if (done.failed_with(ErrorCode::kQuota) || world_.clock().now() >= deadline) co_return std::optional<Charge>();
+    if (done.failed_with(ErrorCode::kQuota) || master_.patience().is_over(deadline)) co_return std::optional<Charge>();
     if (!done) co_return done.error();
   }
 }

@@ -8,7 +8,6 @@
 #include <optional>
 #include <string>
 
-#include "common/runtime/world.h"
 #include "fs/client/inodes.h"
 #include "fs/client/local_files.h"
 #include "fs/client/master/lease_keeper.h"
@@ -22,10 +21,9 @@ namespace cairn {
 
 class Charges {
  public:
-  Charges(World& world, MasterLink& master, LeaseKeeper& leases, ChangeGate& gate, Escrow& escrow, Inodes& inodes,
-          Names& names, View& view, LocalFiles& files)
-      : world_(world),
-        master_(master),
+  Charges(MasterLink& master, LeaseKeeper& leases, ChangeGate& gate, Escrow& escrow, Inodes& inodes, Names& names,
+          View& view, LocalFiles& files)
+      : master_(master),
         leases_(leases),
         gate_(gate),
         escrow_(escrow),
@@ -59,7 +57,6 @@ class Charges {
   class Pricer;
   struct Growth;
 
-  World& world_;
   MasterLink& master_;
   LeaseKeeper& leases_;
   ChangeGate& gate_;

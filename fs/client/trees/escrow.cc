@@ -130,7 +130,8 @@ Task<Result<void>> Escrow::ask_for(AccountId account, Amount amount, TimePoint d
 
 Task<Result<void>> Escrow::provide(Charge charge, TimePoint deadline) {
   Clock& clock = world_.clock();
-  if (clock.now() >= deadline) co_return Error(ErrorCode::kIo, "the masters did not grant a part of the quota in time");
+  if (master_.patience().is_over(deadline))
+    co_return Error(ErrorCode::kIo, "the masters did not grant a part of the quota in time");
   for (AccountId account : charge.accounts) {
     QuotaRetry retry;
     for (Result<void> asked;;) {
@@ -140,7 +141,7 @@ Task<Result<void>> Escrow::provide(Charge charge, TimePoint deadline) {
       wait.end(WaitKind::kQuota);
       if (asked) break;
       const std::optional<Duration> pause = retry.pause_after(asked.error());
-      if (!pause || clock.now() + *pause >= deadline) co_return asked;
+      if (!pause || master_.patience().is_over(deadline, *pause)) co_return asked;
       (void)co_await never_.wait_until(clock, clock.now() + *pause);
       wait.end(WaitKind::kQuota);
     }

@@ -145,7 +145,7 @@ Task<void> OrderTaker::carry_out(uint64_t generation) {
 // Pages of mappings that a recall waits for may still pass the gate, so there may be several rounds.
 Task<Result<void>> OrderTaker::freeze(uint64_t generation) {
   for (int round = 0; round < kFreezeRounds && is_current(generation); ++round) {
-    Result<void> done = co_await gate_.wait_empty(master_.request_deadline());
+    Result<void> done = co_await gate_.wait_empty(master_.patience().ordinary_deadline());
     if (done && is_current(generation)) done = co_await flush(true);
     if (!done) co_return done;
     if (!is_current(generation) || !is_clean()) continue;
@@ -172,7 +172,7 @@ Task<Result<void>> OrderTaker::flush(bool seal) {
     files.push_back(done.future());
     tasks_.spawn(flush_file(*inode, seal, std::move(done)));
   }
-  Result<void> result = co_await journal_.wait_told({}, master_.request_deadline());
+  Result<void> result = co_await journal_.wait_told({}, master_.patience().ordinary_deadline());
   for (Future<void>& file : files) {
     Result<void> flushed = co_await std::move(file);
     if (result) result = flushed;
@@ -182,7 +182,7 @@ Task<Result<void>> OrderTaker::flush(bool seal) {
 
 Task<void> OrderTaker::return_escrow() {
   if (std::exchange(returning_, true)) co_return;
-  const TimePoint deadline = master_.request_deadline();
+  const TimePoint deadline = master_.patience().ordinary_deadline();
   const ChangeGate::Closed closed(gate_);
   Result<void> done = co_await gate_.wait_empty(deadline);
   if (done) done = co_await flush(false);

@@ -3,13 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/rpc/room_hint.h"
+#include "fs/client/write/servers_wait.h"
 
 namespace cairn {
-
-namespace {
-constexpr Duration kAskAgain = std::chrono::milliseconds(500);
-}  // namespace
 
 Task<Result<std::shared_ptr<ChunkWriter>>> ChunkOpener::open(uint64_t index, TimePoint until, bool make) {
   // A writer that broke has lost data, perhaps without a caller that waited for it. Report this before anything else is
@@ -49,14 +45,10 @@ Task<Result<WrittenChunk>> ChunkOpener::open_committed(uint64_t index, TimePoint
   request.inode = inode_.id();
   request.index = index;
   request.released = chunks_.take_released(index).value_or(ReleasedChunk());
-  const TimePoint until = std::min(shared_.world.clock().now() + kServersWait, deadline);
+  ServersWait wait(shared_, inode_.id(), index, shared_.patience.now(), deadline);
   auto reply = co_await shared_.master.ask_until(request, deadline, session);
   while (reply.failed_with(ErrorCode::kTooFewReplicas)) {
-    const TimePoint now = shared_.world.clock().now();
-    const bool full = waits_for_room(reply.error());
-    if (full && now + 2 * kAskAgain >= deadline) co_return Error(ErrorCode::kNoSpace, reply.error().context);
-    if (!full && now >= until) break;
-    Result<void> slept = co_await tasks_.sleep_for(kAskAgain);
+    Result<void> slept = co_await wait.pause_after(reply.error(), tasks_);
     if (!slept) co_return slept.error();
     reply = co_await shared_.master.ask_until(request, deadline, session);
   }

@@ -33,11 +33,11 @@ class CodedChunks {
   bool must_decode(uint64_t offset, uint64_t size) const;
   // Decodes one chunk at a time, in FIFO order, and waits as long as that advances. The range touches at most two
   // chunks. kNoSpace; or a temporary error if masters or chunkservers are missing for too long.
-  Task<Result<void>> decode(uint64_t offset, uint64_t size);
+  Task<Result<void>> decode(uint64_t offset, uint64_t size, RequestId request = 0);
 
  private:
   bool may_be_coded(uint64_t index) const;
-  Task<Result<void>> decode_chunk(uint64_t index, TimePoint began);
+  Task<Result<void>> decode_chunk(uint64_t index, TimePoint began, RequestId call);
 
   WriterShared& shared_;
   const Inode& inode_;

@@ -81,11 +81,12 @@ bool Committer::stays_ahead(Kind kind) const {
   return synced && has_lease() && !pending_.mtime_was_set();
 }
 
-Task<Result<void>> Committer::sync(Kind kind) {
+Task<Result<void>> Committer::sync(Kind kind, RequestId request) {
   TimePoint until = shared_.deadline();
   if (syncing_ && kind != Kind::kBackground) shared_.journal.hurry();
   // The previous sync may be waiting for servers.
-  Result<Semaphore::Permit> lock = co_await mutex_.acquire_until(1, shared_.world.clock(), until);
+  Result<Semaphore::Permit> lock =
+      co_await mutex_.acquire_until(1, shared_.patience, Patience::for_request(until, request));
   if (!lock) co_return Error(ErrorCode::kIo, "an earlier sync of the file did not finish in time");
   if (!pending_.uncommitted() && !seals(kind)) {
     co_await chunks_.stop_retired();
@@ -219,7 +220,7 @@ Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint
     }
     const bool is_bumped = co_await ask_versions(std::move(versions), written.began, until);
     // This keeps the data, which the new version can still take.
-    if (shared_.world.clock().now() >= until)
+    if (shared_.patience.is_over(until))
       co_return Error(ErrorCode::kIo, "the masters did not name the new version of a chunk in time");
     if (!is_bumped) co_return done;
   }
@@ -228,7 +229,7 @@ Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint
 // Programs truncate files while others write them (O_TRUNC). If the master has truncated the file before this commit
 // arrived, its answer drops the data past the new end, and the rest can then be committed.
 Task<bool> Committer::cut_answered(TimePoint until) {
-  while (inode_.changing > 0 && shared_.world.clock().now() < until) {
+  while (inode_.changing > 0 && !shared_.patience.is_over(until)) {
     Result<void> slept = co_await tasks_.sleep_for(kAnswerPause);
     if (!slept) co_return false;
   }

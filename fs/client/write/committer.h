@@ -43,11 +43,12 @@ class Committer {
   Committer(WriterShared& shared, const Inode& inode, WrittenChunks& chunks, PendingAttributes& pending, Sender& sender,
             WriteErrors& errors, TaskGroup& tasks, std::function<bool()> open);
 
-  // Makes everything that was written so far durable, and reports it to the masters. All waits together end after
-  // one request timeout, except for requests to chunkservers that are in flight then.
+  // Makes everything that was written so far durable, and reports it to the masters. All waits together have
+  // one deadline, except for requests to chunkservers that are in flight then. Abandoning the `request` ends only the
+  // wait for an earlier sync.
   // The handles get errors too, unless a background sync keeps the data (Outcome), or the wait for an earlier sync
   // times out. Lost data of a removed file that no handle can write is not an error.
-  Task<Result<void>> sync(Kind kind);
+  Task<Result<void>> sync(Kind kind, RequestId request = 0);
   bool syncing() const { return syncing_; }
   // While the permit exists, no commit is in flight, and none begins.
   Task<Semaphore::Permit> pause() { return mutex_.lock(); }

@@ -44,7 +44,7 @@ Task<Result<void>> ExclusiveLease::take(TimePoint until, bool beside_recall) {
     if (!valid) co_return valid;
     Semaphore::Permit lock = co_await asking_mutex_.lock();
     if (held()) continue;
-    if (shared_.world.clock().now() >= until)
+    if (shared_.patience.is_over(until))
       co_return Error(ErrorCode::kIo, "the masters did not grant an exclusive lease in time");
     WriteLeaseRequest request{.inode = inode_.id()};
     // Recalls of the lease that this mount holds are answered meanwhile, so two writers do not wait for each other.
@@ -82,7 +82,7 @@ Task<Result<void>> ExclusiveLease::take_for_pages(TimePoint until, WriteErrors::
       if (none_for_pages_ && asked) co_return *std::exchange(none_for_pages_, std::nullopt);
       none_for_pages_.reset();  // an error for a caller that did not wait for it
       asking_for_pages_ = true;
-      tasks_.spawn(ask_for_pages(until));
+      tasks_.spawn(ask_for_pages(Patience::for_request(until, 0)));
     }
     asked = true;
     Result<void> waited = co_await leases_.wait_news(until);

@@ -71,14 +71,14 @@ bool FileWriter::must_decode(std::optional<uint64_t> offset, uint64_t size) {
   return coded_.must_decode(write_offset(offset), size);
 }
 
-Task<Result<void>> FileWriter::decode(std::optional<uint64_t> offset, uint64_t size) {
-  return coded_.decode(write_offset(offset), size);
+Task<Result<void>> FileWriter::decode(std::optional<uint64_t> offset, uint64_t size, RequestId request) {
+  return coded_.decode(write_offset(offset), size, request);
 }
 
-Task<Result<void>> FileWriter::decode_for_pages(uint64_t offset, uint64_t size) {
+Task<Result<void>> FileWriter::decode_for_pages(uint64_t offset, uint64_t size, RequestId request) {
   const WriteErrors::Moment began = errors_.now();
   ++writing_pages_;
-  Result<void> decoded = co_await coded_.decode(offset, size);
+  Result<void> decoded = co_await coded_.decode(offset, size, request);
   if (errors_.session_ended_since(began)) decoded = errors_.last();
   pages_ended(offset, decoded);
   co_return decoded;
@@ -86,10 +86,11 @@ Task<Result<void>> FileWriter::decode_for_pages(uint64_t offset, uint64_t size) 
 
 // ---------------------------------------------------------------- writing
 
-Task<Result<Semaphore::Permit>> FileWriter::admit(Change change) {
+Task<Result<Semaphore::Permit>> FileWriter::admit(Change change, RequestId request) {
   const uint64_t units = change == Change::kWrite ? 1 : kAllAdmitted;
   if (Semaphore::Permit permit; admitted_.try_acquire(units, permit)) co_return permit;
-  Result<Semaphore::Permit> permit = co_await admitted_.acquire_until(units, shared_.world.clock(), shared_.deadline());
+  Result<Semaphore::Permit> permit =
+      co_await admitted_.acquire_until(units, shared_.patience, shared_.deadline(request));
   if (!permit) co_return Error(ErrorCode::kIo, "an earlier write or truncation of the file did not finish in time");
   co_return permit;
 }
@@ -127,12 +128,12 @@ Task<void> FileWriter::wait_for_link(uint64_t bytes) {
   TransferWindow& window = shared_.servers.writes();
   if (waiting_for_link_ == 0 && (!window.crowded() || unsynced_bytes() + bytes <= kSmallTransferBytes)) co_return;
   ++waiting_for_link_;
-  co_await window.wait_uncrowded(shared_.deadline());
+  co_await window.wait_uncrowded(shared_.patience.ordinary_deadline());
   --waiting_for_link_;
 }
 
 Task<Result<FileWriter::Room>> FileWriter::wait_for_room(uint64_t bytes, TimePoint until) {
-  Clock& clock = shared_.world.clock();
+  Clock& clock = shared_.patience;
   if (shared_.draining) (void)co_await tasks_.sleep_until(slowed_until(bytes));
   Result<Semaphore::Permit> durable = Semaphore::Permit(), committed = Semaphore::Permit();
   Causes& causes = shared_.world.executor().causes();
@@ -161,7 +162,7 @@ Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer 
   PieceChecksums checksums;
   if (data.size() >= WriteThreads::kLargeBytes || turn_.free() == 0) checksums = co_await take_turn(offset, data);
   co_await wait_for_link(data.size());
-  TimePoint until = shared_.deadline();
+  TimePoint until = shared_.deadline(request);
   // Wait for memory first. So a writer with the lease and the lock waits only for servers, and a recall never waits for
   // the data of other files.
   Result<Room> room = co_await wait_for_room(data.size(), until);
@@ -199,11 +200,11 @@ Task<Result<void>> FileWriter::write_locked(uint64_t offset, Buffer data, Room r
 
 // ---------------------------------------------------------------- dirty pages of mappings
 
-Task<Result<void>> FileWriter::write_pages(uint64_t offset, Buffer data) {
+Task<Result<void>> FileWriter::write_pages(uint64_t offset, Buffer data, RequestId request) {
   if (offset + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
   ++writing_pages_;
   if (turn_.free() == 0) (void)co_await take_turn(std::nullopt, {});
-  Result<void> written = co_await write_pages_until(offset, std::move(data), shared_.deadline());
+  Result<void> written = co_await write_pages_until(offset, std::move(data), shared_.deadline(request));
   pages_ended(offset, written);
   co_return written;
 }
@@ -417,11 +418,11 @@ Task<void> FileWriter::replay_zeros(KeptContent range) {
 
 // ---------------------------------------------------------------- durability
 
-Task<Result<void>> FileWriter::fsync(bool data_only) {
+Task<Result<void>> FileWriter::fsync(bool data_only, RequestId request) {
   // Only under the lease may anything be left for later. Without it, others may write, and times would go back.
   Committer::Kind kind = data_only ? Committer::Kind::kFdatasync : Committer::Kind::kFsync;
   const uint64_t writes = sqlite_log_.writes();
-  Result<void> synced = co_await committer_.sync(pages_unseen_ ? Committer::Kind::kAll : kind);
+  Result<void> synced = co_await committer_.sync(pages_unseen_ ? Committer::Kind::kAll : kind, request);
   if (uncommitted()) write_back_.plan();  // to report the rest to the masters
   if (synced && sqlite_log_.has_gap()) co_return SqliteLog::error();
   if (synced) sqlite_log_.synced(writes);

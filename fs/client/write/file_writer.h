@@ -50,24 +50,24 @@ class FileWriter {
   // Hold a permit during each write, fallocate or extension by a program, and during a truncation, which waits for all
   // others. Take it before entering the ChangeGate. Dirty pages of mappings need none. kIo at the deadline.
   enum class Change : uint8_t { kWrite, kTruncation };
-  Task<Result<Semaphore::Permit>> admit(Change change);
+  Task<Result<Semaphore::Permit>> admit(Change change, RequestId request = 0);
 
   // ---- coded chunks (CodedChunks). Call these before admit(), and outside the ChangeGate.
   // Whether write() or write_pages() must be preceded by decode(). The arguments are as for write().
   bool must_decode(std::optional<uint64_t> offset, uint64_t size);
-  Task<Result<void>> decode(std::optional<uint64_t> offset, uint64_t size);
+  Task<Result<void>> decode(std::optional<uint64_t> offset, uint64_t size, RequestId request = 0);
   // Like decode(), but counts as writing_pages(), and fails if the session ends.
-  Task<Result<void>> decode_for_pages(uint64_t offset, uint64_t size);
+  Task<Result<void>> decode_for_pages(uint64_t offset, uint64_t size, RequestId request = 0);
 
   // ---- changes of the content, one at a time
   // Without an offset, appends to the file (O_APPEND). Returns the offset of the data. After an error, some
-  // or all of the data may still be written, and count in the size. The waits share one request timeout, but
+  // or all of the data may still be written, and count in the size. The waits share one deadline, but
   // ExclusiveLease::take() can exceed it.
   Task<Result<uint64_t>> write(std::optional<uint64_t> offset, Buffer data, const StillWanted& wanted,
                                RequestId request = 0);
   // Writes dirty pages of a mapping. While the lease is being recalled, this needs no new one: the data is older than
   // the change that the recall is for. Ignores data past the end of the file, and does not wait for memory.
-  Task<Result<void>> write_pages(uint64_t offset, Buffer data);
+  Task<Result<void>> write_pages(uint64_t offset, Buffer data, RequestId request = 0);
   // Makes pages that were written without the lease visible on all mounts. It takes the lease, which recalls those of
   // the other mounts. It does not commit.
   Task<Result<void>> show_pages();
@@ -91,10 +91,10 @@ class FileWriter {
 
   // ---- durability
   // Waits until all replicas have accepted everything that was written.
-  Task<Result<void>> flush() { return sender_.flush(shared_.deadline()); }
+  Task<Result<void>> flush(RequestId request = 0) { return sender_.flush(shared_.deadline(request)); }
   // For a program's fsync: what was written survives this mount. The commit may follow later (Committer::Kind).
   // `data_only`: fdatasync.
-  Task<Result<void>> fsync(bool data_only);
+  Task<Result<void>> fsync(bool data_only, RequestId request = 0);
   // Makes everything durable, and reports it to the masters. Succeeds after an earlier loss.
   Task<Result<void>> sync() { return committer_.sync(Committer::Kind::kAll); }
   // Like sync(), and seals all chunks (Committer). Succeeds without sealing if the file is written meanwhile.

@@ -30,7 +30,7 @@ Sender::Sender(WriterShared& shared, const Inode& inode, UnsentWrites& unsent, W
 
 Task<Result<Semaphore::Permit>> Sender::lock(TimePoint until) {
   if (mutex_.free() == 0) shared_.journal.hurry();  // a commit that seals the chunks may hold the lock
-  Result<Semaphore::Permit> locked = co_await mutex_.acquire_until(1, shared_.world.clock(), until);
+  Result<Semaphore::Permit> locked = co_await mutex_.acquire_until(1, shared_.patience, until);
   if (!locked) co_return Error(ErrorCode::kIo, "an earlier write to the file did not finish in time");
   co_return locked;
 }
@@ -236,6 +236,7 @@ Task<Result<void>> Sender::flush(TimePoint until) {
     // A truncation has dropped the chunk meanwhile, which is not a loss.
     const bool truncated = accepted.failed_with(ErrorCode::kCancelled) && !errors_.any_since(began);
     if (accepted || truncated) continue;
+    if (shared_.patience.is_abandoned(until)) co_return accepted;  // the other handles go on waiting
     Outcome outcome = errors_.outcome(accepted, std::nullopt, began);
     if (outcome.kind == Outcome::Kind::kKept && is_temporary(outcome.error.code) && !chunks_.broken()) {
       delayed(outcome.error);

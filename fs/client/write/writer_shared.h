@@ -29,7 +29,7 @@ struct WriterShared {
   uint64_t kept_bytes_max;
   Effects& effects;
   RangeCache& ranges;
-  Duration request_timeout;
+  Patience& patience;
   // Called with attributes from a commit or a lease, which update the Inode if they are the newest. `ours`: only this
   // mount's writes have changed the content.
   std::function<void(const Attributes&, const Lease&, bool ours)> learned;
@@ -41,7 +41,7 @@ struct WriterShared {
   TimePoint write_back_due{};  // for WriteBack
   WriteThreads threads{world};
 
-  TimePoint deadline() const { return world.clock().now() + request_timeout; }
+  TimePoint deadline(RequestId request = 0) const { return patience.deadline(request); }
 };
 
 }  // namespace cairn

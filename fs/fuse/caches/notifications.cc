@@ -103,10 +103,11 @@ std::vector<InodeId> Notifications::blocked_inodes() const {
 }
 
 Task<void> Notifications::watch() {
-  for (;;) {
+  for (TimePoint excused_at{};;) {
     Result<void> slept = co_await tasks_.sleep_for(std::min(kWatchPeriod, options_.log_after));
     if (!slept) co_return;
     TimePoint now = world_.clock().now();
+    if (options_.waits_for_servers && options_.waits_for_servers()) excused_at = now;
     for (auto& [id, call] : running_) {
       Duration blocked = now - call->since;
       if (blocked >= options_.log_after && !call->logged) {
@@ -114,7 +115,7 @@ Task<void> Notifications::watch() {
         log_warning("fuse.notification_blocked", "inode={} seconds={}", call->inode,
                     std::chrono::duration_cast<std::chrono::seconds>(blocked).count());
       }
-      if (blocked < options_.give_up_after || gave_up_) continue;
+      if (now < std::max(call->since, excused_at) + options_.give_up_after || gave_up_) continue;
       gave_up_ = true;
       log_error("fuse.notification_stuck", "inode={} action=abort", call->inode);
       give_up_();

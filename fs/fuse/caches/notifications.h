@@ -47,6 +47,8 @@ struct NotifierOptions {
   Duration log_after = std::chrono::seconds(10);
   // Longer than any request may take (fuse_server.cc): a notification that still blocks will never return.
   Duration give_up_after = std::chrono::minutes(6);
+  // While this is true, a request may take any time, and that limit begins again.
+  std::function<bool()> waits_for_servers = {};
   // How long the kernel gets before the mount checks which request the notification may be waiting for.
   Duration patience = std::chrono::milliseconds(10);
   // The same if no request of this mount is known that the kernel could be waiting for.

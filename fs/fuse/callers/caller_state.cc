@@ -104,6 +104,22 @@ bool is_ending_by(std::string_view status) {
   return status.contains("\nFDSize:\t0\n");
 }
 
+Fate CallerInfo::fate(int thread) const {
+  if (thread <= 0) return Fate::kLives;
+  const std::string status = status_of(thread);
+  if (status.empty()) return is_gone(thread) ? Fate::kHasEnded : Fate::kLives;
+  return fate_of(status);
+}
+
+// A process that exits has taken its SIGKILL. The signal that was sent to it stays pending.
+Fate fate_of(std::string_view status) {
+  if (status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n")) return Fate::kHasEnded;
+  const CallerState state = caller_state_of(status);
+  const bool has_no_memory = !status.contains("\nVmSize:");
+  const bool is_killed = state == CallerState::kKilled || (state == CallerState::kAskedToStop && has_no_memory);
+  return is_killed ? Fate::kIsBeingKilled : Fate::kLives;
+}
+
 // No program can ignore SIGSTOP. The line "Kthread:" would be clearer, but Linux 6.1 lacks it.
 bool is_kernel_thread(std::string_view status) {
   return (bit_set(status, "\nSigIgn:") & bit(SIGSTOP)) != 0;

@@ -21,6 +21,12 @@ enum class CallerState {
   kKilled,       // it exits as soon as it has an answer, without seeing it; or it has exited
 };
 
+enum class Fate {
+  kLives,  // or /proc does not show it
+  kIsBeingKilled,
+  kHasEnded,
+};
+
 class CallerInfo {
  public:
   // Reads a file of a thread in /proc (KernelDevice::about()).
@@ -45,6 +51,8 @@ class CallerInfo {
   CallerState state(int thread) const;
   // Whether the thread is exiting or has exited, and will not see an answer. False if unknown.
   bool is_ending(int thread) const;
+  // For a thread or process about which the kernel has reported no signal.
+  Fate fate(int thread) const;
 
  private:
   std::string status_of(int thread) const { return about_(thread, "status"); }
@@ -58,6 +66,7 @@ class CallerInfo {
 // These parse /proc/THREAD/status.
 CallerState caller_state_of(std::string_view status);
 bool is_ending_by(std::string_view status);
+Fate fate_of(std::string_view status);
 bool is_kernel_thread(std::string_view status);
 std::optional<CallerInfo::Identity> identity_in(std::string_view status);
 // Parses /proc/THREAD/syscall. False only if the thread certainly makes another call than a rename.

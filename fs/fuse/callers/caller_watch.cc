@@ -7,6 +7,7 @@ constexpr Duration kLookAtCallers = std::chrono::milliseconds(50);
 // A caller that handles the signal would see an EINTR that no local disk returns. It is released only after a time that
 // no request takes in a healthy cluster.
 constexpr Duration kStopSignalsAfter = std::chrono::seconds(5);
+constexpr Duration kLookAtAllCallers = std::chrono::seconds(1);  // there may be thousands
 }  // namespace
 
 CallerWatch::CallerWatch(RequestGate& gate, const CallerInfo& callers, TaskGroup& tasks)
@@ -16,6 +17,18 @@ CallerWatch::CallerWatch(RequestGate& gate, const CallerInfo& callers, TaskGroup
     watching_ = true;
     tasks_.spawn(watch());
   });
+}
+
+Task<void> CallerWatch::look_for_signals(const FileSystem* file_system) {
+  for (;;) {
+    const TimePoint before = tasks_.clock().now();
+    const Result<void> slept = co_await tasks_.sleep_for(kLookAtAllCallers);
+    if (!slept) co_return;
+    if (!gate_.full() && !file_system->waits_for_servers() && !file_system->masters_are_away()) continue;
+    for (const Reply* reply : gate_.waiting_since(before)) {
+      if (callers_.fate(reply->caller()) == Fate::kIsBeingKilled) gate_.interrupted(reply->number());
+    }
+  }
 }
 
 // A rate limit must cause no error. So the Throttle releases such a call, and its time begins then.

@@ -18,8 +18,13 @@ class CallerWatch {
   CallerWatch(const CallerWatch&) = delete;
   CallerWatch& operator=(const CallerWatch&) = delete;
 
+  // For a hard mount: also finds killed callers without an INTERRUPT. The kernel sends none for O_DIRECT, and a full
+  // gate reads none.
+  void watch_all(const FileSystem& file_system) { tasks_.spawn(look_for_signals(&file_system)); }
+
  private:
   Task<void> watch();
+  Task<void> look_for_signals(const FileSystem* file_system);
   bool must_be_let_go(const Reply& reply) const;
 
   RequestGate& gate_;

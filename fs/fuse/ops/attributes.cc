@@ -39,6 +39,10 @@ Result<AttributesView> last_ones(Mount& mount, InodeId inode, const Error& error
   return AttributesView{.attributes = *removed};
 }
 
+Task<Result<AttributesView>> attributes_for(Mount& mount, const Reply& reply, InodeId inode) {
+  return mount.root.covers(inode) ? mount.root.attributes(reply.number()) : mount.file_system.get_attributes(inode);
+}
+
 // The kernel's rollback of a failed write looks like ftruncate(2). Without /proc, only the failure tells them apart.
 Task<bool> may_be_rollback(Mount& mount, InodeRef inode, int thread) {
   const bool has_failed = inode->take_o_direct_failure(mount.clock.now());
@@ -57,7 +61,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
     co_return;
   }
   if (mount.moves.must_wait(reply.caller())) co_await mount.moves.wait_for_move(reply.caller());
-  Result<AttributesView> view = co_await mount.file_system.get_attributes(inode);
+  Result<AttributesView> view = co_await attributes_for(mount, reply, inode);
   uint64_t end = kFileEnd;  // the size that a read needs, or 0 after a notice; later growth does not count
   for (int waits = 0, drops = 0; view;) {
     InodeRef known = mount.inodes.get(inode);
@@ -89,7 +93,7 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
     } else {
       break;
     }
-    view = co_await mount.file_system.get_attributes(inode);
+    view = co_await attributes_for(mount, reply, inode);
   }
   if (!view) view = last_ones(mount, inode, view.error());
   if (view) {
@@ -161,7 +165,10 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
 // ---------------------------------------------------------------- extended attributes
 
 Task<void> get_xattr(Mount& mount, Reply reply, InodeId inode, std::string name, size_t size) {
-  Result<std::string> value = co_await mount.file_system.get_xattr(inode, std::move(name));
+  const bool is_root_acl = name == kAccessAclXattr && mount.root.covers(inode);
+  Task<Result<std::string>> question =
+      is_root_acl ? mount.root.acl(reply.number()) : mount.file_system.get_xattr(inode, std::move(name));
+  Result<std::string> value = co_await std::move(question);
   // The kernel also asks for ACLs when a path walk passes through a directory.
   if (!value && last_ones(mount, inode, value.error())) value = Error(ErrorCode::kNoData);
   if (value) {
@@ -295,7 +302,9 @@ Task<void> set_flags(Mount& mount, Reply reply, InodeId id, uint32_t flags, Call
 // ---------------------------------------------------------------- free space
 
 Task<void> stat_fs(Mount& mount, Reply reply, InodeId inode) {
-  Result<StatFsReply> space = co_await mount.file_system.stat_fs(inode);
+  Task<Result<StatFsReply>> question =
+      mount.root.covers(inode) ? mount.root.space(reply.number()) : mount.file_system.stat_fs(inode);
+  Result<StatFsReply> space = co_await std::move(question);
   if (space.failed_with(ErrorCode::kStale)) space = co_await mount.file_system.stat_fs(mount.inodes.root().id());
   reply.stat_fs(space);
 }

@@ -65,6 +65,11 @@ bool may_map(int flags) {
   return (flags & O_ACCMODE) == O_RDWR;
 }
 
+void note_opener(Mount& mount, InodeId id, uint64_t handle, int flags, const Caller& caller) {
+  if (may_map(flags) && mount.file_system.is_hard())
+    mount.mappings.opened(id, handle, mount.activity.program_of(caller.pid, mount.clock.now()).process);
+}
+
 struct Made {
   InodeRef inode;
   Entry entry;
@@ -140,6 +145,7 @@ Task<Result<Made>> make_or_open(Mount& mount, InodeId parent, std::string name, 
 
 Task<void> close_file(Mount& mount, InodeId id, uint64_t handle, int flags) {
   mount.executed.erase({id, handle});
+  mount.mappings.closed(id, handle);
   co_await mount.file_system.release(handle);
   KernelInode* inode = mount.inodes.find(id);
   if (inode && may_map(flags)) inode->closed_for_mapping();
@@ -152,11 +158,13 @@ Task<void> undo_open(Mount& mount, InodeId id, uint64_t handle, int flags) {
 }
 
 // Writes dirty pages of a mapping, except for parts that were read before a WRITE changed them.
-Task<Result<void>> write_stored(Mount& mount, InodeRef inode, uint64_t handle, ByteRange range, Buffer data) {
+Task<Result<void>> write_stored(Mount& mount, InodeRef inode, uint64_t handle, ByteRange range, Buffer data,
+                                RequestId request) {
   if (mount.throttle.is_on()) co_await mount.throttle.write_back(inode->id(), data.size());
+  const MappingWatch::Write watched(mount.mappings, inode->id(), request);
   for (const ByteRange& part : without(range, inode->traffic().read_too_early(range))) {
     Buffer bytes = data.slice(part.begin - range.begin, part.end - part.begin);
-    Result<void> written = co_await mount.file_system.write_pages(handle, part.begin, std::move(bytes));
+    Result<void> written = co_await mount.file_system.write_pages(handle, part.begin, std::move(bytes), request);
     if (!written) co_return written;
   }
   co_return Result<void>();
@@ -259,6 +267,7 @@ Task<void> create(Mount& mount, Reply reply, InodeId parent, std::string name, C
   if (mount.throttle.is_on() && name.empty()) mount.throttle.inherit(inode->id(), parent);
   const fuse_file_info file = file_info(made->handle, *inode, how.flags, true);
   if ((how.flags & O_DIRECT) != 0) inode->report(&KernelSize::used_with_o_direct);
+  note_opener(mount, inode->id(), made->handle, how.flags, caller);
   if (!mount.answers.created(reply, *directory, name, made->entry, file))
     co_await undo_open(mount, inode->id(), made->handle, how.flags);
 }
@@ -286,6 +295,7 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
   bool flushes = !busy || mount.file_system.has_locks(id);
   const fuse_file_info file = file_info(opened->handle, *inode, flags, flushes);
   if ((flags & O_DIRECT) != 0) inode->report(&KernelSize::used_with_o_direct);
+  note_opener(mount, id, opened->handle, flags, caller);
   if (!reply.opened(file)) co_await undo_open(mount, id, opened->handle, flags);
 }
 
@@ -293,7 +303,7 @@ Task<void> flush(Mount& mount, Reply reply, uint64_t handle, uint64_t lock_owner
   reply.caller_may_end();
   // The locks must not be released after the answer: the kernel gives an exited process's number to the next one.
   reply.before_giving_up([&] { mount.tasks.spawn(mount.file_system.release_locks(handle, lock_owner)); });
-  Result<void> flushed = co_await mount.file_system.flush(handle);
+  Result<void> flushed = co_await mount.file_system.flush(handle, reply.number());
   reply.before_giving_up(nullptr);
   if (!reply.wanted()) co_return;
   co_await mount.file_system.release_locks(handle, lock_owner);
@@ -314,7 +324,7 @@ Task<void> release(Mount& mount, Reply reply, InodeId id, uint64_t handle, int f
 
 Task<void> read(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_t offset, uint32_t size, bool direct) {
   if (direct) {
-    Result<Payload> data = co_await mount.file_system.read(handle, offset, size);
+    Result<Payload> data = co_await mount.file_system.read(handle, offset, size, reply.number());
     if (mount.throttle.is_on() && data) co_await mount.throttle.read(&reply, id, payload_size(*data));
     if (mount.read_answers.suits(data, size)) {
       co_await mount.read_answers.send(&reply, std::move(*data));
@@ -328,10 +338,10 @@ Task<void> read(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_t
   inode->pages_given();
   if (inode->traffic().holds(range)) co_await mount.notifier.read_may_begin(inode, range);
   PageTraffic::Read read(inode->traffic(), range);  // until it is answered
-  Result<Payload> data = co_await mount.file_system.read(handle, offset, size);
+  Result<Payload> data = co_await mount.file_system.read(handle, offset, size, reply.number());
   if (mount.throttle.is_on() && data) co_await mount.throttle.read(&reply, id, payload_size(*data));
   while (read.is_old())
-    data = co_await mount.file_system.read(handle, offset, size);
+    data = co_await mount.file_system.read(handle, offset, size, reply.number());
   if (data) inode->report(&KernelSize::read_answered, range, payload_size(*data));
   if (mount.read_answers.suits(data, size) && read.may_answer_later()) {
     co_await mount.read_answers.send(&reply, std::move(*data));
@@ -370,7 +380,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   uint64_t at = offset;
   Result<void> written;
   if (mapped) {
-    written = co_await write_stored(mount, inode, handle, range, std::move(data));
+    written = co_await write_stored(mount, inode, handle, range, std::move(data), reply.number());
   } else {
     written = co_await write_for_caller(mount, &reply, inode, handle, &at, std::move(data), how);
   }

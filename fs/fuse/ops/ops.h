@@ -17,11 +17,13 @@
 #include "fs/fuse/caches/answers.h"
 #include "fs/fuse/caches/directory_moves.h"
 #include "fs/fuse/caches/kernel_inodes.h"
+#include "fs/fuse/caches/last_known_root.h"
 #include "fs/fuse/caches/notifier.h"
 #include "fs/fuse/caches/rename_races.h"
 #include "fs/fuse/callers/busy_openers.h"
 #include "fs/fuse/callers/caller_state.h"
 #include "fs/fuse/callers/command_proofs.h"
+#include "fs/fuse/callers/mapping_watch.h"
 #include "fs/fuse/callers/removers.h"
 #include "fs/fuse/open_directory.h"
 #include "fs/fuse/ops/privileges.h"
@@ -50,9 +52,12 @@ struct Mount {
   Throttle& throttle;
   TaskGroup& tasks;
   const uint32_t listing_entries_max;  // per request to the file system
+  const Duration request_timeout;      // of the file system
 
   Condition listed_ahead;  // a part of a listing was read ahead
   RenameRaces races{clock, inodes};
+  LastKnownRoot root{file_system, inodes, tasks};
+  MappingWatch mappings{file_system, callers, tasks, request_timeout};
   BusyOpeners openers;
   CommandProofs proofs;
   std::set<std::pair<InodeId, uint64_t>> executed;  // the files and handles that execve() has opened

@@ -33,6 +33,7 @@ SimClusterOptions cluster_for_faults(uint64_t seed, const WorkloadOptions& optio
   if (options.events && options.story) cluster.simulator.trace = options.story;
   cluster.master.state.open_kv = cluster.server.store.open_kv = open_damageable_store;
   cluster.client.names_local = options.names;
+  cluster.client.hard = options.hard;
   cluster.server.store.hard_disk = has_hard_disks(seed);
   maybe_compress(seed, cluster.server.store);
   cluster.server.store.watched = has_passing_trouble(seed, options.faults);

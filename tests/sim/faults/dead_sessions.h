@@ -18,6 +18,10 @@ class DeadSessions {
   void master_starts(TimePoint when) {
     if (left(when)) until_ = std::max(until_, when + kEnded);
   }
+  // No session ends for `time` from now.
+  void stand_still(TimePoint now, Duration time) {
+    if (left(now)) until_ += time;
+  }
   bool left(TimePoint now) const { return now < until_; }
   // More faults could keep them until the calls that wait for them fail, after 60 s.
   bool need_calm(TimePoint now) const { return left(now) && now > since_ + kFaultsWithin; }

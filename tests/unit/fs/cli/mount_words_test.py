@@ -18,7 +18,7 @@ VALUES = {"cache=": "1.5G", "subdir=": "a/b", "comment=": "text", "tls_dir=": "/
 MOUNT_OPTIONS = ("rw", "ro", "defaults", "_netdev", "nofail", "noauto", "x-systemd.automount", "X-mount.mkdir", "comment=x",
                  "user,exec,suid,dev", "nosuid,nodev,noexec", "noatime", "relatime", "dirsync", "async", "owner", "users",
                  "nostrictatime", "strictatime", "nodiratime", "subdir=a/b", "allow_other", "kernel=6.1", "cache=256MiB", "mount_timeout=600",
-                 "mount_anyway", "nomount_anyway", "")
+                 "mount_anyway", "nomount_anyway", "hard", "soft", "")
 
 
 class Helper(unittest.TestCase):

@@ -39,6 +39,12 @@ TEST(KernelMounts, ABoundForRequestsIsTold) {
   EXPECT_NE(std::string::npos, request_timeout_warning("0\n", "30\n").find("fs.fuse.default_request_timeout=0"));
 }
 
+TEST(KernelMounts, AKernelThatPanicsAtHungTasksGetsAWarning) {
+  EXPECT_EQ("", hung_task_warning(""));
+  EXPECT_EQ("", hung_task_warning("0\n"));
+  EXPECT_NE(std::string::npos, hung_task_warning("1\n").find("kernel.hung_task_panic=0"));
+}
+
 TEST(KernelMounts, ASourceNamesItsMasters) {
   EXPECT_EQ("a:1,b:2", masters_of_source("cairn#a:1,b:2"));
   EXPECT_EQ("", masters_of_source("a:1"));

@@ -89,6 +89,9 @@ struct FakeReplica {
 
 class RefusingMaster final : public ChunkMaster {
  public:
+  explicit RefusingMaster(Clock& clock) : patience_(clock, 60s, false) {}
+  Patience& patience() override { return patience_; }
+  Task<bool> has_lost(InodeId, uint64_t, ChunkId) override { co_return false; }
   Task<Result<OpenChunkReply>> replica_failed(ReplicaFailedRequest request) override {
     last_failure = std::move(request);
     co_return Error(refusal);
@@ -100,11 +103,16 @@ class RefusingMaster final : public ChunkMaster {
 
   ErrorCode refusal = ErrorCode::kUnavailable;
   ReplicaFailedRequest last_failure;
+
+ private:
+  Patience patience_;
 };
 
 struct WritingClient {
   WritingClient(World& world, ChunkGrant grant, ChunkWriter::Spares spares)
-      : servers(world, {}), writer(world, master, servers, {}, std::move(grant), 0, 0, UINT32_MAX, std::move(spares)) {}
+      : master(world.clock()),
+        servers(world, {}),
+        writer(world, master, servers, {}, std::move(grant), 0, 0, UINT32_MAX, std::move(spares)) {}
   RefusingMaster master;
   ServerPool servers;
   ChunkWriter writer;

@@ -89,7 +89,7 @@ TEST_F(ExclusiveLeaseTest, WithoutAMasterItFailsAtTheDeadline) {
   cluster_.cut_off_master();
   const TimePoint began = cluster_.simulator.now();
   EXPECT_FALSE(take());
-  EXPECT_LE(cluster_.simulator.now() - began, parts_.shared.request_timeout + 1s);
+  EXPECT_LE(cluster_.simulator.now() - began, parts_.shared.patience.timeout() + 1s);
   EXPECT_THAT(cluster_.seen(), IsEmpty());
 }
 

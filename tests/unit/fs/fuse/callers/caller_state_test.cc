@@ -28,6 +28,15 @@ std::string status(const std::string& thread, const std::string& process,
 const std::string kNone = "0000000000000000";
 const std::string kKill = "0000000000000100";
 const std::string kInterrupt = "0000000000000002";
+
+TEST(Fate, OnlyAFatalSignalCountsAsBeingKilled) {
+  const std::string memory = "VmSize:\t8 kB\n";
+  EXPECT_EQ(Fate::kIsBeingKilled, fate_of(status(kKill, kNone) + memory));
+  EXPECT_EQ(Fate::kLives, fate_of(status(kNone, kInterrupt) + memory)) << "it handles the signal";
+  EXPECT_EQ(Fate::kIsBeingKilled, fate_of(status(kNone, kInterrupt))) << "it exits because of the signal";
+  EXPECT_EQ(Fate::kLives, fate_of(status(kNone, kNone))) << "it exits normally";
+  EXPECT_EQ(Fate::kHasEnded, fate_of("Name:\tdd\nState:\tZ (zombie)\nThreads:\t1\nShdPnd:\t" + kKill + "\n"));
+}
 const std::string kAlarm = "0000000000002000";
 
 TEST(CallerState, WhoIsBeingKilledIs) {

@@ -1,0 +1,171 @@
+// The option `hard`: what ends a wait for servers, and what does not. `cairn_sim --kernel --hard` checks the waits.
+#include "tests/sim/full_cluster_fixture.h"
+
+namespace cairn {
+namespace {
+
+using namespace std::chrono_literals;
+
+class HardMount : public FullCluster {
+ protected:
+  static constexpr Duration kTimeout = 5s;
+  static constexpr RequestId kRequest = 42;
+  template <class T>
+  using Later = std::shared_ptr<std::optional<Result<T>>>;
+
+  void SetUp() override {
+    SimClusterOptions options = small_disks(3, kGiB);
+    options.mounts = 2;
+    options.client.hard = true;
+    options.client.request_timeout = kTimeout;
+    cluster_.emplace(5, options);
+    ASSERT_TRUE(cluster_->start());
+    file_ = outcome(begin(make_open_file(fs(), "f"))).value();
+    ASSERT_TRUE(outcome(begin(write_synced_at(fs(), file_.handle, 0, 1000))));
+  }
+  FS& fs(size_t mount = 0) { return *cluster_->file_system(mount); }
+  void pass(Duration time) { cluster_->simulator().run_for(time); }
+  template <class T>
+  static Task<void> keep_outcome(Task<Result<T>> call, Later<T> later) {
+    Result<T> result = co_await std::move(call);
+    later->emplace(std::move(result));
+  }
+  template <class T>
+  Later<T> begin(Task<Result<T>> call, size_t mount = 0) {
+    Later<T> later = std::make_shared<std::optional<Result<T>>>();
+    cluster_->mount_node(mount).spawn(keep_outcome<T>(std::move(call), later));
+    return later;
+  }
+  // kCancelled: the call has not ended.
+  template <class T>
+  Result<T> outcome(const Later<T>& later, Duration limit = 120s) {
+    cluster_->simulator().run_until([&] { return later->has_value(); }, limit);
+    return later->value_or(Error(ErrorCode::kCancelled, "it has not ended"));
+  }
+  void crash_servers() {
+    for (size_t i = 0; i < 3; ++i)
+      cluster_->server(i).crash(Crash::kProcess);
+  }
+  void start_servers() {
+    for (size_t i = 0; i < 3; ++i)
+      cluster_->start_server(i);
+  }
+  void write_without_servers() {
+    crash_servers();
+    ASSERT_TRUE(outcome(begin(fs().write(file_.handle, 0, Buffer::copy_of("new")))));
+  }
+
+  std::optional<SimCluster> cluster_;
+  OpenFile file_;
+};
+
+TEST_F(HardMount, AWriterKeepsItsSessionWhileARecallWaitsForChunkservers) {
+  const SessionId session = fs().session();
+  write_without_servers();
+  const auto synced = begin(fs().fsync(file_.handle, false));
+  const auto seen = begin(fs(1).get_attributes(file_.inode), 1);
+  pass(11min);
+  EXPECT_FALSE(synced->has_value() || seen->has_value());
+  start_servers();
+  EXPECT_TRUE(outcome(synced));
+  EXPECT_TRUE(outcome(seen));
+  EXPECT_EQ(fs().session(), session);
+}
+
+TEST_F(HardMount, AbandonedCallsEndAndLeaveNoError) {
+  write_without_servers();
+  const auto flushed = begin(fs().flush(file_.handle, kRequest));
+  pass(10s);
+  const auto synced = begin(fs().fsync(file_.handle, false, kRequest + 2));
+  const auto read = begin(fs().read(file_.handle, 0, 1000, kRequest + 4));
+  pass(30s);
+  ASSERT_FALSE(flushed->has_value() || synced->has_value() || read->has_value());
+  for (const RequestId request : {kRequest, kRequest + 2, kRequest + 4})
+    fs().abandon(request);
+  pass(20s);
+  EXPECT_TRUE(flushed->has_value() && synced->has_value() && read->has_value());
+  start_servers();
+  EXPECT_TRUE(outcome(begin(fs().fsync(file_.handle, false))));
+}
+
+TEST_F(HardMount, AnAbandonedChangeThatWasNotSentNeverHappens) {
+  cluster_->master().pause();
+  pass(20s);
+  const auto made = begin(fs().make_directory(kRootInode, "d", 0755, {.request = kRequest}));
+  pass(20s);
+  fs().abandon(kRequest);
+  EXPECT_EQ(outcome(made, 1s).code(), ErrorCode::kInterrupted);
+  cluster_->master().resume();
+  EXPECT_FALSE(outcome(begin(fs(1).lookup(kRootInode, "d"), 1)).value().attributes.inode);
+}
+
+TEST_F(HardMount, ASyncOfTheMountKeepsItsDeadlineAndLeavesNoError) {
+  write_without_servers();
+  EXPECT_EQ(outcome(begin(fs().sync_mount(cluster_->mount_node(0).clock().now() + 30s)), 31s).code(), ErrorCode::kIo);
+  start_servers();
+  EXPECT_TRUE(outcome(begin(fs().fsync(file_.handle, false))));
+}
+
+TEST_F(HardMount, WaitsEndOneTimeoutAfterTheMountIsSoftened) {
+  write_without_servers();
+  const auto synced = begin(fs().fsync(file_.handle, false));
+  cluster_->master().pause();
+  const auto space = begin(fs().stat_fs(kRootInode));
+  pass(100s);
+  fs().soften();
+  pass(kTimeout + 1s);
+  EXPECT_TRUE(synced->has_value() && !synced->value());
+  EXPECT_TRUE(space->has_value() && !space->value());
+}
+
+TEST_F(HardMount, ServersThatAreDownDoNotCountAsFull) {
+  crash_servers();
+  pass(100s);
+  const auto reserved = begin(fs().change_range(file_.handle, FS::RangeChange::kAllocate, 0, kMiB, false, {}));
+  pass(100s);
+  start_servers();
+  EXPECT_TRUE(outcome(reserved));
+}
+
+TEST_F(HardMount, SpaceThatIsNotFreedGivesAnError) {
+  constexpr int kRemoved = 30;
+  for (int i = 0; i < kRemoved; ++i)
+    write(*cluster_, std::to_string(i), 100);
+  for (size_t i = 0; i < 3; ++i)
+    leave(*cluster_, i, 0);
+  pass(5s);
+  Later<void> written;
+  for (int i = 0; i < kRemoved && !(written && written->has_value()); ++i) {  // so that the masters let it wait
+    ASSERT_TRUE(outcome(begin(fs().unlink(kRootInode, std::to_string(i)))));
+    if (i == 0) written = begin(write_synced_at(fs(), file_.handle, 0, 8 * kMiB));
+    pass(1s);
+  }
+  EXPECT_EQ(outcome(written, 1ms).code(), ErrorCode::kNoSpace);
+}
+
+TEST_F(HardMount, CallsFailWhenTheirChunksTurnOutToBeLost) {
+  write(*cluster_, "closed");
+  const InodeId closed = outcome(begin(fs(1).lookup(kRootInode, "closed"), 1)).value().attributes.inode;
+  const FS::HandleId other = outcome(begin(fs(1).open(closed, {.write = true}), 1)).value().handle;
+  pass(10s);
+  std::vector<ServerId> servers;
+  for (size_t i = 0; i < 3; ++i)
+    servers.push_back(cluster_->chunk_server(i)->server());
+  write_without_servers();
+  const auto synced = begin(fs().fsync(file_.handle, false));
+  const auto read = begin(read_range(fs(1), closed, 0, 1), 1);
+  pass(50s);
+  const auto opened = begin(write_synced_at(fs(1), other, 0, 1), 1);
+  pass(50s);
+  ASSERT_FALSE(synced->has_value() || read->has_value() || opened->has_value());
+  for (const ServerId server : servers)
+    ask(*cluster_, "master:9400", RemoveServerRequest{.server = server, .force = true});
+  pass(100s);
+  ASSERT_TRUE(synced->has_value() && read->has_value() && opened->has_value());
+  EXPECT_EQ(synced->value().error().as_errno(), EIO);
+  EXPECT_EQ(read->value().error().as_errno(), EIO);
+  EXPECT_EQ(opened->value().error().as_errno(), EIO);
+}
+
+}  // namespace
+}  // namespace cairn

@@ -1,0 +1,65 @@
+// KernelRun with --hard: outages of all masters or all chunkservers that outlast every limit of a soft mount. They
+// permit no error, and end no session.
+#include <algorithm>
+#include <fmt/format.h>
+
+#include "tests/sim/kernel_run.h"
+
+namespace cairn {
+
+namespace {
+using namespace std::chrono_literals;
+constexpr uint64_t kOutagesMax = 3;
+constexpr Duration kOutageMin = 80s;       // more than a request's timeout
+constexpr Duration kLongOutageMin = 640s;  // more than the limits of a notification, and of a recall
+constexpr Duration kEndsAfterOutage = 60s;
+}  // namespace
+
+// Returns false if another kind of fault may begin.
+bool KernelRun::next_outage() {
+  if (std::ranges::any_of(calls_, [this](const auto& call) { return has_met_outage(*call.second); })) return true;
+  if (outages_ == kOutagesMax || !work_left() || !random_->chance(1, 2)) return false;
+  const bool of_masters = random_->chance(1, 2), crashes = random_->chance(1, 2);
+  const Duration duration = (random_->chance(1, 6) ? kLongOutageMin : kOutageMin) + some(30s);
+  tell(fmt::format("outage: all {} {} for {} s", of_masters ? "masters" : "chunkservers", crashes ? "crash" : "stop",
+                   duration / 1s));
+  ++outages_;
+  ++result_.faults;
+  ++result_.counts[of_masters ? "outages of all masters" : "outages of all chunkservers"];
+  const Duration spread = some(5s);  // of the returns
+  const std::vector<size_t> masters = cluster_.wanted_masters();
+  for (size_t i = 0; i < (of_masters ? masters.size() : cluster_.servers()); ++i) {
+    const size_t number = of_masters ? masters[i] : i;
+    SimNode& node = of_masters ? cluster_.master(number) : cluster_.server(number);
+    crashes ? node.crash(Crash::kProcess) : node.pause();
+    later(duration + some(spread), [this, &node, number, of_masters, crashes] {
+      tell("back: " + node.name());
+      if (of_masters) master_changes();
+      if (!crashes) return node.resume();
+      of_masters ? cluster_.start_master(number) : cluster_.start_server(number);
+    });
+  }
+  const Duration whole = calm_at_ - now();
+  outage_end_ = calm_at_;
+  outage_time_ += whole;
+  if (now() < may_fail_until_) may_fail_until_ += whole;  // the report of an earlier loss is delayed, too
+  dead_sessions_.stand_still(now(), whole);
+  locks_.outage(now(), outage_end_);
+  return true;
+}
+
+// A wait for a lock may take any time.
+bool KernelRun::has_met_outage(const Call& call) const {
+  return !call.signal && call.begin < outage_end_;
+}
+
+void KernelRun::watch_outage() {
+  if (now() < outage_end_ + kEndsAfterOutage) return;
+  for (const auto& [number, call] : calls_) {
+    if (!has_met_outage(*call)) continue;
+    fail(fmt::format("call {} ({}) has not ended {} s after the outage; requests without an answer:{}", number,
+                     call->what, kEndsAfterOutage / 1s, kernel(call->mount)->waiting()));
+  }
+}
+
+}  // namespace cairn

@@ -1,0 +1,192 @@
+"""The mount option `hard` on real mounts: calls wait for servers, but killed programs, `df` and the end of the mount
+do not. Lost chunks and full disks still give errors."""
+
+import contextlib
+import errno
+import os
+import signal
+import subprocess
+import sys
+import time
+
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
+from support.tree_tools import fails, read, write
+
+MIB = 1 << 20
+HARD = "hard,master_timeout=1s"
+SHORT_SESSIONS = {"master": {"cluster": {"session_time": '"4s"'}}}
+SERVERS = [f"chunkserver-{number}" for number in (1, 2, 3)]
+NOBODY = {"user": 65534, "group": 65534, "extra_groups": []}
+OPENS = "f = os.open(path, os.O_RDWR)"
+MAPS = OPENS + "; m = mmap.mmap(f, 4096); m[0]"
+
+
+class Programs(contextlib.ExitStack):
+    """Python programs that prepare, and then make their call when go() tells them to."""
+
+    def prepare(self, path, call, preparation="pass"):
+        text = f"import mmap, os, sys; path = sys.argv[1]; {preparation}; print(flush=True); input(); {call}"
+        program = subprocess.Popen([sys.executable, "-c", text, path], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                   stderr=subprocess.STDOUT, text=True, cwd="/")
+        self.callback(program.kill)
+        assert program.stdout.readline() == "\n"
+        return program
+
+
+def go(*programs):
+    for program in programs:
+        print(file=program.stdin, flush=True)
+
+
+def assert_waiting(*programs):
+    for program in programs:
+        assert program.poll() is None, f"{program.args[2]} did not wait: {program.stdout.read()}"
+
+
+def assert_success(*programs):
+    for program in programs:
+        assert program.wait(PATIENCE) == 0, f"{program.args[2]}: {program.stdout.read()}"
+
+
+def kill(*programs):
+    for program in programs:
+        program.kill()
+    for program in programs:
+        assert program.wait(PATIENCE) == -signal.SIGKILL
+
+
+def wait_for_outage(cluster, servers, seconds):
+    """Until a mount has logged that it has waited so long."""
+    def waited():
+        lines = [line for line in cluster.log_text().splitlines() if f"client.waits_for_servers servers={servers} " in line]
+        return any(int(line.split("seconds=")[1].split()[0]) >= seconds for line in lines)
+
+    wait_for(f"the wait for the {servers}", waited)
+
+
+def calls_wait_for_the_master_but_signals_and_df_do_not(cluster):
+    cluster.configure(SHORT_SESSIONS)
+    cluster.up()
+    os.chmod(cluster.folder, 0o755)
+    mnt, other = cluster.mount(options=HARD), cluster.mount("other")
+    for name in ("file", "mapped", "doomed"):
+        write(f"{other}/{name}", bytes(4096))
+    with Programs() as programs:
+        jobs = [programs.prepare(f"{mnt}/new", "os.mkdir(path)"),
+                programs.prepare(f"{mnt}/file", "os.write(f, b'written'); os.fsync(f)", OPENS),
+                programs.prepare(f"{mnt}/mapped", "m[:6] = b'stored'; m.flush()", MAPS)]
+        victims = [programs.prepare(f"{mnt}/never", "os.mkdir(path)"), programs.prepare(f"{mnt}/doomed", "m[0] = 1; m.flush()", MAPS)]
+        outsider = programs.prepare(f"{mnt}/file", "os.stat(path)", "os.setgid(65534); os.setuid(65534)")
+        size = run(["df", "--output=size", mnt], **NOBODY).stdout
+        os.chmod(other, 0o700)  # the first mount does not learn the new mode
+        cluster.umount(other)
+        cluster.kill("master")
+        go(*jobs[1:], victims[1])
+        wait_for_outage(cluster, "masters", 5)
+        go(jobs[0], victims[0], outsider)
+        assert run(["df", "--output=size", mnt], **NOBODY).stdout == size
+        time.sleep(2)
+        assert_waiting(*jobs, *victims, outsider)
+        kill(*victims)
+        waiting = cluster.metrics(mnt)["cairn_fuse_requests_waiting"]
+        for _ in range(5):
+            assert run(["timeout", "-s", "KILL", "0.2", "stat", f"{mnt}/file"], check=False).returncode != 1
+        wait_for("the calls of killed programs to end", lambda: cluster.metrics(mnt)["cairn_fuse_requests_waiting"] <= waiting)
+        cluster.up()
+        assert_success(*jobs)
+        assert outsider.wait(PATIENCE) == 1 and "Permission denied" in outsider.stdout.read()
+    other = cluster.mount("other")
+    assert sorted(os.listdir(other)) == ["doomed", "file", "mapped", "new"]
+    assert read(f"{other}/file").startswith(b"written") and read(f"{other}/mapped").startswith(b"stored")
+
+
+def calls_wait_for_chunkservers_also_after_a_remount(cluster):
+    cluster.up()
+    mnt, other = cluster.mount(options=HARD), cluster.mount("other")
+    write(f"{other}/file", b"content")
+    cluster.umount(other)
+    run([CAIRN, "remount", mnt])
+    with Programs() as programs:
+        reader, victim = (programs.prepare(f"{mnt}/file", "assert os.read(f, 4096) == b'content'",
+                                           "f = os.open(path, os.O_RDONLY | os.O_DIRECT)") for _ in range(2))
+        writer = programs.prepare(f"{mnt}/new", "os.write(f, b'written'); os.fsync(f)", "f = os.open(path, os.O_WRONLY | os.O_CREAT)")
+        for name in SERVERS:
+            cluster.kill(name)
+        go(reader, victim, writer)
+        wait_for_outage(cluster, "chunkservers", 6)
+        assert_waiting(reader, victim, writer)
+        kill(victim)
+        cluster.up()
+        assert_success(reader, writer)
+
+
+def a_replaced_process_waits_for_the_master_and_releases_killed_programs(cluster):
+    cluster.up()
+    mnt = cluster.mount(options=HARD)
+    with Programs() as programs:
+        writer = programs.prepare(f"{mnt}/log", "os.write(f, b' second'); os.fsync(f)",
+                                  "f = os.open(path, os.O_WRONLY | os.O_CREAT); os.write(f, b'first')")
+        victims = [programs.prepare(mnt, "os.statvfs(path + '/log')"), programs.prepare(mnt, "os.listdir(path + '/absent')")]
+        cluster.kill("master")
+        go(writer, victims[0])
+        wait_for_outage(cluster, "masters", 1)
+        old = cluster.mount_pids(mnt)["pid"]
+        os.kill(int(old), signal.SIGKILL)
+        wait_for("the next process", lambda: cluster.mount_pids(mnt)["pid"] != old)
+        go(victims[1])
+        time.sleep(2)
+        assert_waiting(writer, *victims)
+        kill(*victims)
+        cluster.up()
+        assert_success(writer)
+    assert read(f"{cluster.mount('other')}/log") == b"first second"
+
+
+def the_mount_ends_during_an_outage(cluster):
+    cluster.up()
+    signalled, replaced, unmounted = (cluster.mount(name, HARD) for name in ("signalled", "replaced", "unmounted"))
+    with Programs() as programs:
+        callers = [programs.prepare(f"{mnt}/absent", "os.stat(path)") for mnt in (signalled, replaced, unmounted)]
+        records = [cluster.mount_pids(mnt) for mnt in (signalled, replaced, unmounted)]
+        cluster.kill("master")
+        go(*callers)
+        os.kill(int(records[1]["pid"]), signal.SIGKILL)
+        wait_for_outage(cluster, "masters", 3)
+        assert_waiting(*callers)
+        kill(callers[2])
+        for record in records[:2]:
+            os.kill(int(record["guardian_pid"]), signal.SIGTERM)
+        cluster.umount(unmounted)
+        for record in records:
+            wait_ended("the mount's watchdog", int(record["guardian_pid"]))
+        assert [caller.wait(PATIENCE) for caller in callers[:2]] == [1, 1]
+
+
+def full_disks_and_lost_chunks_give_errors(cluster):
+    cluster.chunkservers = 1
+    cluster.configure({"chunkserver": {"store": {"reserve": '"24MiB"'}}})
+    cluster.give_disk("chunkserver-1", "96M")
+    cluster.up()
+    mnt = cluster.mount(options=HARD)
+    write(f"{mnt}/file", b"content")
+    with fails(errno.ENOSPC), open(f"{mnt}/large", "wb", buffering=0) as large:
+        for _ in range(200):
+            large.write(os.urandom(MIB))
+        os.fsync(large.fileno())
+    fresh = cluster.mount("fresh", HARD)
+    server = cluster.status()["servers"][0]["server"]
+    with Programs() as programs:
+        reader = programs.prepare(f"{fresh}/file", "os.read(f, 100)", OPENS)
+        cluster.kill("chunkserver-1")
+        go(reader)
+        wait_for_outage(cluster, "chunkservers", 3)
+        assert_waiting(reader)
+        remove = [CAIRN, "server", "remove", server, "--force", "--master", cluster.masters()]
+        wait_for("the removal", lambda: run(remove, check=False).returncode == 0)
+        assert reader.wait(PATIENCE) == 1 and "Input/output error" in reader.stdout.read()
+
+
+if __name__ == "__main__":
+    main([calls_wait_for_the_master_but_signals_and_df_do_not, calls_wait_for_chunkservers_also_after_a_remount,
+          a_replaced_process_waits_for_the_master_and_releases_killed_programs, the_mount_ends_during_an_outage,
+          full_disks_and_lost_chunks_give_errors])
