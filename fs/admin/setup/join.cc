@@ -243,6 +243,22 @@ std::string mount_unit(const std::string& mountpoint) {
   return "cairn-mount@" + name;
 }
 
+// All units share mount.conf, so the existing ones would change too. Returns whether it has written the file.
+Result<bool> make_new_mount_hard(const SystemdUnit& unit) {
+  const std::string folder = "/etc/systemd/system/" + unit.name() + ".service.d";
+  const std::string path = folder + "/cairn-hard.conf";
+  std::error_code failed;
+  if (unit.enabled() || unit.has_process() || stdfs::exists(path, failed)) return false;
+  stdfs::create_directories(folder, failed);
+  const Result<void> written =
+      write_file(path,
+                 "# Made by cairn join: calls wait for servers that are down. Remove this file "
+                 "for a soft mount.\n[Service]\nEnvironment=CAIRN_MOUNT_HARD=1\n",
+                 0644, true);
+  if (!written) return written.error();
+  return true;
+}
+
 // On such a mountpoint, the unit would fail and restart without end.
 Result<void> check_mountpoint(const std::string& mountpoint) {
   std::error_code ignored;
@@ -513,7 +529,12 @@ Result<std::string> Join::as_client() {
     done = write_file(path, *text, 0644, true);
   }
   if (done) done = install_certificate();
-  if (done && mounts) done = start(SystemdUnit(mount_unit(options_.mountpoint)), path);
+  if (done && mounts) {
+    const SystemdUnit unit(mount_unit(options_.mountpoint));
+    const Result<bool> is_new = make_new_mount_hard(unit);
+    changed_ = changed_ || is_new.value_or(false);
+    done = is_new ? start(unit, path) : is_new.error();
+  }
   if (!done) return done.error();
   if (!mounts) {
     const std::string option = options_.domain.empty() ? "" : " -o " + shell_word("domain=" + options_.domain);
