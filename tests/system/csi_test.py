@@ -14,7 +14,7 @@ import time
 import urllib.request
 
 from csi_client import ALL_NODES, ONE_NODE, ONE_POD, READERS, Client, Refused, capability
-from csi_plugins import plugins
+from csi_plugins import Plugin, plugins
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
 from support.hosts import reserved_port
 from support.tree_tools import assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_varied_tree, read, refused, repeating, write
@@ -259,6 +259,20 @@ def a_class_gives_its_volumes_lists_of_changes(cluster):
         assert " created file " in watch()
         refused("noadmin", "changes", "off", f"{node.mount}/csi/{volume}")
         node.unpublish(volume, pod)
+
+
+def a_class_can_require_a_hard_mount(cluster):
+    with plugins(cluster) as (controller, soft):
+        with answers("INVALID_ARGUMENT", "hard"):
+            controller.create("patient", hard="yes")
+        volume = controller.create("patient", hard="true")
+        with answers("FAILED_PRECONDITION", "mount.hard"):
+            soft.publish(volume.volume_id, "pod", context=dict(volume.volume_context))
+        hard = Plugin(cluster, "hard", "noadmin,hard", "--node", "node-hard")
+        try:
+            hard.unpublish(volume.volume_id, hard.publish(volume.volume_id, "pod", context=dict(volume.volume_context)))
+        finally:
+            hard.kill()
 
 
 def a_class_limits_the_rates_of_its_volumes(cluster):
@@ -578,4 +592,5 @@ if __name__ == "__main__":
           only_the_first_volume_freezes_the_mounts, a_class_limits_the_rates_of_its_volumes, a_clone_is_as_safe_as_an_empty_volume_of_its_class,
           one_node_writes_at_a_time, a_group_changes_the_files_only_once, killed_calls_leave_nothing, snapshots_return_with_a_volume_that_was_moved_aside,
           a_broken_mount_starts_no_pod, the_certificates_of_a_cluster_are_not_replaced_by_foreign_ones,
-          a_locked_snapshot_stays_after_its_deletion, a_class_gives_its_volumes_lists_of_changes, the_quick_start_needs_no_grpc])
+          a_locked_snapshot_stays_after_its_deletion, a_class_gives_its_volumes_lists_of_changes, a_class_can_require_a_hard_mount,
+          the_quick_start_needs_no_grpc])

@@ -22,11 +22,12 @@ storageClass:
   name: cairn  # also of the VolumeSnapshotClass, which is created if Kubernetes knows snapshots
   default: false
   reclaimPolicy: Delete
-  parameters: {}  # goal, maxFiles, trashTime, bytesPerSecond, changesPerSecond
+  parameters: {}  # goal, maxFiles, trashTime, bytesPerSecond, changesPerSecond, changes, hard
 
 # The mount on each node, which serves all its volumes.
 mount:
   options: ""         # as in docs/mount.md, such as "cache=1GiB,write_buffer=1GiB"
+  hard: false         # true: calls wait for servers that are down; implied by storageClass.parameters.hard
   cacheDirectory: ""  # a directory on each node, for a disk cache; set its size with the option cache_size
   hostNetwork: false  # for a cluster that pods cannot reach, or whose exports name the nodes' networks
   staySeconds: 60     # how long the mount and its hold wait for each other when they are stopped

@@ -38,9 +38,12 @@ Result<void> take_parameter(ClassParameters& parsed, const std::string& key, con
     const Result<uint64_t> time_ms = parse_typed_duration_ms(value);
     if (!time_ms) return time_ms.error();
     parsed.changes_ms = *time_ms;
+  } else if (key == "hard") {
+    if (value != "true" && value != "false") return refuse_text(value, "is neither true nor false");
+    parsed.hard = value == "true";
   } else if (!is_added_by_kubernetes(key)) {
     return Error(ErrorCode::kInvalid,
-                 "unknown; use goal, maxFiles, trashTime, bytesPerSecond, changesPerSecond or changes");
+                 "unknown; use goal, maxFiles, trashTime, bytesPerSecond, changesPerSecond, changes or hard");
   }
   return {};
 }

@@ -20,6 +20,7 @@ struct ClassParameters {
   std::optional<uint64_t> trash_ms;
   RateLimit rate;
   uint64_t changes_ms = 0;  // how long the volume's list of changes keeps them; 0: it has none
+  bool hard = false;        // only nodes with a hard mount may publish the volume
 };
 
 // Whether Kubernetes has added the parameter itself.

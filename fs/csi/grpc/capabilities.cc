@@ -10,6 +10,7 @@ namespace cairn::csi_driver {
 namespace {
 
 constexpr char kWritersKey[] = "writers";
+constexpr char kHardKey[] = "hard";
 constexpr std::array<std::string_view, 4> kWritersNames{"none", "pod", "node", "all"};  // by Writers
 
 Result<Writers> writers_of(csi::v1::VolumeCapability::Mode mode) {
@@ -63,6 +64,15 @@ Result<Writers> parse_capabilities(const Capabilities& capabilities) {
 
 void set_writers(Context& context, Writers writers) {
   context[kWritersKey] = kWritersNames.at(static_cast<size_t>(writers));
+}
+
+void set_needs_hard_mount(Context& context) {
+  context[kHardKey] = "true";
+}
+
+bool needs_hard_mount(const Context& context) {
+  const auto value = context.find(kHardKey);
+  return value != context.end() && value->second == "true";
 }
 
 Writers writers_in(const Context& context) {

@@ -19,5 +19,8 @@ Result<Writers> parse_capabilities(const Capabilities& capabilities);
 // The kubelet passes only the first access mode of a volume. So its context names the widest one.
 void set_writers(Context& context, Writers writers);
 Writers writers_in(const Context& context);
+// The context also has the class's parameter `hard`.
+void set_needs_hard_mount(Context& context);
+bool needs_hard_mount(const Context& context);
 
 }  // namespace cairn::csi_driver

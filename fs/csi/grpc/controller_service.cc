@@ -51,6 +51,9 @@ Result<void> ControllerService::create_volume(const csi::v1::CreateVolumeRequest
   volume.set_volume_id(made->id);
   volume.set_capacity_bytes(static_cast<int64_t>(made->bytes));
   set_writers(*volume.mutable_volume_context(), *writers);
+  const Result<ClassParameters> parsed =
+      parse_class_parameters({request.parameters().begin(), request.parameters().end()});
+  if (parsed && parsed->hard) set_needs_hard_mount(*volume.mutable_volume_context());
   if (request.has_volume_content_source()) *volume.mutable_content_source() = source;
   return {};
 }

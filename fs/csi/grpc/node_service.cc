@@ -62,6 +62,7 @@ grpc::Status NodeService::NodePublishVolume(grpc::ServerContext*, const csi::v1:
   if (use) {
     use->writers = std::max(use->writers, writers_in(request->volume_context()));
     use->created_for_all = writers_in(request->volume_context()) == Writers::kAll;
+    use->needs_hard_mount = needs_hard_mount(request->volume_context());
     use->options.read_only = use->options.read_only || request->readonly();
   }
   done = use ? volumes_.publish(request->volume_id(), request->target_path(), *use) : use.error();

@@ -9,6 +9,7 @@
 #include "fs/csi/node/claim_lock.h"
 #include "fs/csi/node/group_acls.h"
 #include "fs/csi/node/volume_group.h"
+#include "fs/fuse/kernel_mount.h"
 
 namespace cairn::csi_driver {
 namespace {
@@ -93,6 +94,9 @@ Result<void> NodeVolumes::publish(const std::string& volume, const std::string& 
   } else if (there && (!published || there->read_only != options.read_only)) {
     return Error(ErrorCode::kExists, target + " has another volume, or other options");
   }
+  if (use.needs_hard_mount && !published && !is_on_hard_mount("/proc/self/fd/" + std::to_string(content->descriptor())))
+    return Error(ErrorCode::kBusy,
+                 "the volume needs a hard mount, but the node's mount is soft: set the chart's value mount.hard");
   std::erase_if(others, [this](const KernelMount& bind) { return layout_.is_mountpoint(bind.mountpoint); });
   if (use.writers == Writers::kOnePod && !published && !others.empty())
     return Error(ErrorCode::kBusy,

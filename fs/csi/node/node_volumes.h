@@ -25,6 +25,7 @@ struct VolumeUse {
   BindOptions options;
   std::optional<uint32_t> group;  // the pod's fsGroup
   bool created_for_all = false;   // the volume was created as ReadWriteMany, so a claim is not the driver's
+  bool needs_hard_mount = false;
 };
 
 struct VolumeState {

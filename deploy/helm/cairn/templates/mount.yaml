@@ -2,6 +2,8 @@
 # have to serve the mount, so both pods have the same rights and volumes.
 {{- $parent := printf "/var/lib/cairn-csi/%s" .Values.driver }}
 {{- $cache := .Values.mount.cacheDirectory }}
+{{- $class := .Values.storageClass | default dict }}
+{{- $hard := or .Values.mount.hard (and $class.create (eq (toString ($class.parameters).hard) "true")) }}
 {{- range splitList "," (.Values.mount.options | default "") }}
 {{- if and (hasPrefix "host=" .) (not (contains "$(NODE)" .)) }}
 {{- fail "with one host name, all nodes could write to a ReadWriteOnce volume: use host=$(NODE).SUFFIX in mount.options" }}
@@ -64,6 +66,9 @@ spec:
         resources: {requests: {cpu: 10m, memory: 32Mi}}
         {{- end }}
         env: {{- include "cairn.clientEnvironment" $ | nindent 8 }}
+        {{- if $hard }}
+        - {name: CAIRN_MOUNT_HARD, value: "1"}  # not an option, because the hold's program may be too old to know it
+        {{- end }}
         {{- with and (eq $part "mount") (include "cairn.mountMetricsPort" $) }}
         # Not listed under `ports`: with hostNetwork, the new pod could then not start beside the old one.
         - {name: CAIRN_MOUNT_HTTP, value: "{{ ternary "[::]" "0.0.0.0" $.Values.servers.ipv6 }}:{{ . }}"}
