@@ -96,6 +96,8 @@ cairn_system_test(contended_names_long_test contended_names_test.py LABELS long
 cairn_system_test(storm_test storm_test.py LABELS ci)
 cairn_system_test(storm_long_test storm_test.py LABELS long ARGS --seconds 600)
 cairn_system_test(endurance_test endurance_test.py LABELS long READS deploy/examples)
+cairn_system_test(outage_test outage_test.py LABELS ci)
+cairn_system_test(outage_long_test outage_test.py LABELS long ARGS --long)
 # git, make, rsync, tail and mail on two mounts at the same time; appends, removed open files, and ends that must write
 # all data.
 cairn_system_test(apps_test apps_test.py LABELS ci)

@@ -1,1 +1,1 @@
-"""The parts of tests/system/endurance_test.py."""
+"""The parts of endurance_test.py and outage_test.py."""

@@ -1,4 +1,4 @@
-"""The faults of the endurance test. Each lasts for a `with` block, and takes the server or mount that it hits.
+"""Faults of a Site. Each lasts for a `with` block, and takes the server or mount that it hits.
 
 The end of a fault only removes its cause. No command helps the cluster to recover."""
 
@@ -6,6 +6,7 @@ import contextlib
 import os
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 from local_cluster import run, wait_for
@@ -59,19 +60,44 @@ def is_cut_off(victim):
 
 
 @contextlib.contextmanager
-def loses_power(victim):
-    """Hits the whole machine. Its peers get no notice, and its disks keep only what has reached them."""
-    servers = victim.site.servers_of(victim.machine)
+def switch_is_off(site, random):
+    """The machines return in a random order, within three seconds."""
+    machines = range(1, site.desk + 1)
+    for machine in machines:
+        site.network.cut(machine)
+    yield
+    for machine in random.sample(machines, len(machines)):
+        site.network.cut(machine, off=False)
+        time.sleep(random.uniform(0, 3 / len(machines)))
+
+
+@contextlib.contextmanager
+def have_no_power(site, machines, mounts=()):
+    """The machines and the mounts on them. Their peers get no notice, and their disks keep only what has reached them.
+    Afterwards the machines are switched on, but nothing runs there."""
+    servers = [server for machine in machines for server in site.servers_of(machine)]
     disks = [disk for server in servers for disk in server.disks]
-    with is_cut_off(victim):
-        for server in servers:
-            server.end()
+    with contextlib.ExitStack() as cables:
+        for victim in {victim.machine: victim for victim in [*servers, *mounts]}.values():
+            cables.enter_context(is_cut_off(victim))
+        for victim in [*servers, *mounts]:
+            victim.end()
         for disk in disks:
             disk.lose_power()
         yield
     for disk in disks:
         disk.remount()
-    victim.site.boot(victim.machine)
+    for machine in machines:
+        site.switch_on(machine)
+
+
+@contextlib.contextmanager
+def loses_power(victim, mounts=()):
+    """Hits the whole machine."""
+    with have_no_power(victim.site, [victim.machine], mounts):
+        yield
+    for part in [*victim.site.servers_of(victim.machine), *mounts]:
+        part.start()
 
 
 @contextlib.contextmanager
@@ -110,7 +136,7 @@ OF_SERVERS = (is_killed, is_shut_down, is_stopped, has_a_full_disk, has_a_frozen
 OF_MACHINES = (is_cut_off, loses_power)
 # Programs must not notice these, if they are short.
 OF_MOUNTS = (crashes, is_remounted, is_suspended, is_cut_off)
-# These end the mount's session, if they are long.
+# If these are long, the mount's session lapses.
 OF_SESSIONS = (is_suspended, is_cut_off, dies)
 
 

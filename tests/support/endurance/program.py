@@ -13,6 +13,8 @@ from local_cluster import PATIENCE
 
 PROCESSES = multiprocessing.get_context("fork")
 NOTABLE_SECONDS = 15
+# Commands do not wait for the masters as long as a `hard` mount does. So an outage of all masters takes this lock.
+COMMANDS = PROCESSES.Lock()
 
 
 def say(text):
@@ -28,8 +30,8 @@ class Program:
     def __init__(self, site, seed):
         self.site, self.name = site, type(self).__name__.lower()
         self.random = random.Random(f"{seed} {self.name}")
-        # The program's directory on each mount. Only the last mount ever loses its session.
-        *self.places, self.fragile_place = [f"{mount.path}/{self.name}" for mount in site.mounts]
+        # The program's directory on the first three mounts. Only the third one ever loses its session.
+        *self.places, self.fragile_place = [f"{mount.path}/{self.name}" for mount in site.mounts[:3]]
         self.local = f"{site.folder}/local/{self.name}"
         self.steps, self.ends = PROCESSES.RawValue("q"), PROCESSES.Event()
         self.process = PROCESSES.Process(target=self._run, name=self.name)
@@ -44,7 +46,8 @@ class Program:
         return self.random.choice(self.places)
 
     def cairn(self, *words):
-        return self.site.cairn(self.site.fresh_mount.machine, *words).stdout
+        with COMMANDS:
+            return self.site.cairn(self.site.desk, *words).stdout
 
     def _run(self):
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
@@ -58,7 +61,7 @@ class Program:
                 if (took := time.monotonic() - began) > NOTABLE_SECONDS:
                     say(f"  a step of {self.name} took {took:.0f} s")
                 self.steps.value += 1
-            self.check(f"{self.site.fresh_mount.path}/{self.name}")
+            self.check(f"{self.site.desk_mount.path}/{self.name}")
         finally:
             signal.signal(signal.SIGTERM, signal.SIG_IGN)  # follows Ctrl-C, and would leave a database running
             self.clean()

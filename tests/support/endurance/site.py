@@ -1,6 +1,7 @@
-"""The cluster of the endurance test: four machines with servers and three with a mount, with certificates and small caches."""
+"""A cluster with certificates whose machines can be cut off and lose power. Each machine is a network namespace."""
 
 import contextlib
+import dataclasses
 import fcntl
 import json
 import os
@@ -11,22 +12,29 @@ import sys
 import uuid
 from pathlib import Path
 
-from local_cluster import PATIENCE, run, wait_for
+from local_cluster import CAIRN, PATIENCE, run, wait_for
 from support import races
 from support.hosts import hide_other_mounts
 from support.machines import MASTERS, PORT, Machines, Network, address
 
-SERVER_MACHINES, MOUNT_MACHINES, DESK = (1, 2, 3, 4), (5, 6, 7), 8
-# Long enough that a busy machine does not end a session during a short fault.
-SESSION_SECONDS = 40
-MASTER_SETTINGS = {"cluster.session_time": f"{SESSION_SECONDS}s", "cluster.delete_grace": "5s", "memory.records": "1MiB",
-                   "memory.blocks": "1MiB", "disk.checkpoint": "1MiB", "chunks.repair_delay": "20s", "chunks.cold_after": "20s",
-                   "chunks.audit_period": "5min", "rescue.interval": "1min"}
-CHUNKSERVER_SETTINGS = {"memory.unsynced": "16MiB", "memory.cache": "1MiB", "store.scrub_rate": "256KiB"}
-MOUNT_OPTIONS = f"cache=4MiB,read_ahead=8MiB,write_buffer=16MiB,mount_timeout={PATIENCE},master_timeout={PATIENCE}"
-# Free memory returns to the system soon and in small pages, so the resident size is close to what a program uses.
-ALLOCATOR = "thp:never,dirty_decay_ms:1000"
 EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
+
+
+@dataclasses.dataclass
+class Plan:
+    """Machines count from 1. The first three have a master. The administrator's desk follows the last machine."""
+
+    chunkservers: int  # on the first machines
+    disks: int  # per chunkserver
+    mounts: dict  # the options of each machine's mount; {path} is its mountpoint
+    desk_mount: str  # its options
+    master_settings: dict = dataclasses.field(default_factory=dict)
+    chunkserver_settings: dict = dataclasses.field(default_factory=dict)
+
+
+def survives_a_machine(status):
+    survives = status["survives"]
+    return survives["known"] and survives["machines"] > 0 and survives["masters"] > 0 and all(server["alive"] for server in status["servers"])
 
 
 def in_own_namespaces():
@@ -74,9 +82,9 @@ class Server:
     def settings(self):
         directories = [disk.directory for disk in self.disks]
         if self.program == "master":
-            return {**MASTER_SETTINGS, "master.folder": directories[0], "master.group": self.site.masters,
+            return {**self.site.plan.master_settings, "master.folder": directories[0], "master.group": self.site.masters,
                     "master.listen": f"{address(self.machine)}:{PORT}"}
-        return {**CHUNKSERVER_SETTINGS, "store.directories": ",".join(directories), "chunkserver.masters": self.site.masters,
+        return {**self.site.plan.chunkserver_settings, "store.directories": ",".join(directories), "chunkserver.masters": self.site.masters,
                 "store.kinds": ",".join(f"{directory}=flash" for directory in directories), "chunkserver.listen": f"{address(self.machine)}:9410"}
 
     def start(self):
@@ -101,15 +109,15 @@ class Server:
 
 
 class Mount:
-    def __init__(self, site, machine):
-        self.site, self.machine, self.name = site, machine, f"mount-{machine}"
+    def __init__(self, site, machine, options):
+        self.site, self.machine, self.name, self.options = site, machine, f"mount-{machine}", options
         self.path = f"{site.folder}/{self.name}"
 
     def start(self):
         with contextlib.suppress(FileExistsError):
             os.mkdir(self.path)
-        cache = f",cache_dir={self.path}.cache,cache_size=16MiB" if self.machine % 2 == 0 else ""
-        self.site.cairn(self.machine, "mount", self.site.masters, self.path, "-o", f"{MOUNT_OPTIONS},host={self.name}{cache}")
+        options = f"mount_timeout={PATIENCE},host={self.name},{self.options.format(path=self.path)}"
+        self.site.cairn(self.machine, "mount", self.site.masters, self.path, "-o", options)
 
     def record(self):
         for file in Path(self.site.env["CAIRN_RUN_DIR"]).glob("*.mount"):
@@ -130,18 +138,19 @@ class Mount:
 
 
 class Site(Machines):
-    def __init__(self):
-        super().__init__(Network(DESK))
-        self.env["MALLOC_CONF"] = ",".join(filter(None, [ALLOCATOR, os.environ.get("MALLOC_CONF")]))
-        self.master_servers = [Server(self, machine, "master", [""]) for machine in SERVER_MACHINES[:MASTERS]]
-        self.chunkservers = [Server(self, machine, "chunkserver", "ab") for machine in SERVER_MACHINES]
+    def __init__(self, plan):
+        self.plan, self.desk = plan, max(plan.chunkservers, *plan.mounts) + 1
+        super().__init__(Network(self.desk))
+        self.server_machines = range(1, plan.chunkservers + 1)
+        self.master_servers = [Server(self, machine, "master", [""]) for machine in self.server_machines[:MASTERS]]
+        self.chunkservers = [Server(self, machine, "chunkserver", "abcd"[:plan.disks]) for machine in self.server_machines]
         self.all_servers = self.master_servers + self.chunkservers
-        self.mounts = [Mount(self, machine) for machine in MOUNT_MACHINES]
-        self.fresh_mount = Mount(self, DESK)
+        self.mounts = [Mount(self, machine, options) for machine, options in plan.mounts.items()]
+        self.desk_mount = Mount(self, self.desk, plan.desk_mount)
 
     def inside(self, i, args):
-        """Cairn tells machines apart by their boot ids."""
-        if i in SERVER_MACHINES:
+        """Cairn tells the servers' machines apart by their boot ids. A mount must stay in this mount namespace."""
+        if args[0] != CAIRN:
             args = ["unshare", "--mount", "--propagation", "slave", "sh", "-ec", 'mount --bind "$0" /proc/sys/kernel/random/boot_id; exec "$@"',
                     f"{self.folder}/boot-{i}", "setpriv", "--pdeathsig", "KILL", *args]
         return super().inside(i, args)
@@ -149,8 +158,11 @@ class Site(Machines):
     def servers_of(self, machine):
         return [server for server in self.all_servers if server.machine == machine]
 
-    def boot(self, machine):
+    def switch_on(self, machine):
         Path(f"{self.folder}/boot-{machine}").write_text(f"{uuid.uuid4()}\n")
+
+    def boot(self, machine):
+        self.switch_on(machine)
         for server in self.servers_of(machine):
             server.start()
 
@@ -159,7 +171,7 @@ class Site(Machines):
         self.certify()
         for disk in self.disks():
             disk.create()
-        for machine in SERVER_MACHINES:
+        for machine in self.server_machines:
             self.boot(machine)
         wait_for("all servers", lambda: (status := self.overview()) and len(status["servers"]) == len(self.chunkservers) and status["survives"]["masters"])
         for mount in self.mounts:
@@ -168,14 +180,28 @@ class Site(Machines):
     def disks(self):
         return [disk for server in self.all_servers for disk in server.disks]
 
+    def command(self, *words):
+        """Runs a command for the masters at the desk. It may fail."""
+        return self.cairn(self.desk, *words, "--master", self.masters, check=False)
+
     def overview(self):
         """The output of `cairn status`, or None while no leader answers."""
-        done = self.cairn(DESK, "status", "--master", self.masters, "--json", check=False)
+        done = self.command("status", "--json")
         return json.loads(done.stdout) if done.returncode in (0, 3) else None
+
+    def leading_master(self):
+        def found():
+            leader = self.status(self.desk)["leader"]
+            return next((master for master in self.master_servers if leader == master.settings()["master.listen"]), None)
+
+        return wait_for("a leader", found)
+
+    def make_leader(self, master):
+        wait_for(f"{master.name} to lead", lambda: self.leading_master() is master or self.transfer_leadership(master))
 
     def transfer_leadership(self, master):
         """May have no effect, as during an election."""
-        done = self.cairn(DESK, "master", "transfer", "--master", self.masters, f"{address(master.machine)}:{PORT}", check=False)
+        done = self.command("master", "transfer", f"{address(master.machine)}:{PORT}")
         assert done.returncode in (0, 1), done.stdout
 
     def check_logs(self):
@@ -185,7 +211,7 @@ class Site(Machines):
 
     def clean(self):
         """Leaves only the logs and the certificates."""
-        for mount in [*self.mounts, self.fresh_mount]:
+        for mount in [*self.mounts, self.desk_mount]:
             mount.end()
             subprocess.run(["umount", "--lazy", "--no-canonicalize", mount.path], stderr=subprocess.DEVNULL, timeout=PATIENCE)
         for process in self.processes:
