@@ -310,7 +310,9 @@ Task<void> Requests::after_outage(Task<void> operation) {
     if (opcode == FUSE_GETATTR || opcode == FUSE_GETXATTR || opcode == FUSE_STATFS) return operation;
     // The kernel has checked no permissions for these.
     const bool is_checked = opcode != FUSE_IOCTL && opcode != FUSE_FSYNCDIR;
-    if (is_checked && mount_.root.needs_confirmation())
+    // After an error, the kernel looks up a name that it knew once more, without a new check.
+    const bool is_repeated = opcode == FUSE_LOOKUP && mount_.root.has_just_changed() && gate_.newest().tries_again();
+    if (is_repeated || (is_checked && mount_.root.needs_confirmation()))
       return when_permitted(&mount_, &gate_.newest(), std::move(operation));
   }
   const bool needs_masters = find_root_ || opcode == FUSE_LOOKUP || opcode == FUSE_GETATTR;

@@ -10,6 +10,7 @@ namespace cairn {
 
 namespace {
 constexpr Duration kRootRefreshPeriod = std::chrono::minutes(1);
+constexpr Duration kJustChanged = std::chrono::seconds(5);
 constexpr Duration kLookForMasters = std::chrono::milliseconds(100);
 
 // Shared by a request and the task that asks for it, which may last until the masters return.
@@ -137,8 +138,14 @@ void LastKnownRoot::note_guess(const Attributes& attributes, std::optional<std::
   guess_ = Permissions{.mode = attributes.mode, .uid = attributes.uid, .gid = attributes.gid, .acl = std::move(acl)};
 }
 
+bool LastKnownRoot::has_just_changed() const {
+  return tasks_.clock().now() < just_changed_until_;
+}
+
 Task<Result<void>> LastKnownRoot::confirm(RequestId request) {
-  const Permissions guess = guess_.value();
+  const Error changed(ErrorCode::kStale, "the permissions of the mount's root have changed");
+  if (!guess_) co_return changed;
+  const Permissions guess = *guess_;
   const bool is_back = co_await file_system_.wait_for_masters(request);
   if (!is_back) co_return root_unknown();
   const Result<AttributesView> now = co_await fetch_attributes();
@@ -149,7 +156,9 @@ Task<Result<void>> LastKnownRoot::confirm(RequestId request) {
   const Attributes& current = now->attributes;
   const bool is_same = current.mode == guess.mode && current.uid == guess.uid && current.gid == guess.gid &&
                        (!guess.acl || current_acl.value_or(std::string()) == *guess.acl);
-  co_return is_same ? Result<void>() : Error(ErrorCode::kStale, "the permissions of the mount's root have changed");
+  if (is_same) co_return Result<void>();
+  just_changed_until_ = tasks_.clock().now() + kJustChanged;
+  co_return changed;
 }
 
 }  // namespace cairn

@@ -39,6 +39,8 @@ class LastKnownRoot {
 
   // Whether the kernel may have permitted a call with old values.
   bool needs_confirmation() const { return guess_.has_value(); }
+  // Whether confirm() has found other permissions a moment ago. It then fails again.
+  bool has_just_changed() const;
   // Waits for the masters. kStale if the permissions have changed: the kernel then checks them again.
   Task<Result<void>> confirm(RequestId request);
 
@@ -66,6 +68,7 @@ class LastKnownRoot {
   std::optional<std::string> acl_;  // empty: it has none
   std::optional<StatFsReply> space_;
   std::optional<Permissions> guess_;
+  TimePoint just_changed_until_{};
 };
 
 }  // namespace cairn
