@@ -138,13 +138,17 @@ size_t Scene::min_copies_of(InodeId inode) {
 }
 
 // The copies for the first write to a coded, shared or cold chunk need only that chunk's size.
-bool Scene::lacks_replacement(InodeId file) {
+bool Scene::lacks_replacement(InodeId file, const Loss& loss) {
   const FileChunk part = machine().layout(file, 0, 1, ReadMode::kMayBlock).value().at(0);
   const ChunkRecord& record = part.chunk;
   Numbers usable = takers(kSpaceIfNotFull);
+  for (const Place& place : servers.readable()) {
+    if (loss.hits(place)) usable.erase(place.server);
+  }
   if (usable.size() >= record.min_copies || record.is_coded() || record.shared || part.frozen) return false;
   const std::vector<PlacedChunk> all = chunks();
-  const auto& copies = std::ranges::find(all, part.id, &PlacedChunk::id)->pieces;
+  auto copies = std::ranges::find(all, part.id, &PlacedChunk::id)->pieces;
+  std::erase_if(copies, [&loss](const std::vector<Place>& copy) { return loss.hits(copy.front()); });
   if (record.goal_now().copies() < record.min_copies && copies.size() == record.replicas.size()) return false;
   for (const std::vector<Place>& copy : copies)
     usable.insert(copy.front().server);
@@ -155,7 +159,8 @@ std::set<InodeId> Scene::writable_with(size_t takers, const Loss& loss) {
   if (!settings.has_operator && takers < settings.default_min_copies) return {};
   std::set<InodeId> inodes = files_that_survive(loss);
   for (const UserFile& file : files.all()) {
-    if (inodes.contains(file.inode) && (file.in_snapshot || lacks_replacement(file.inode))) inodes.erase(file.inode);
+    if (!inodes.contains(file.inode)) continue;
+    if (file.in_snapshot || lacks_replacement(file.inode, loss)) inodes.erase(file.inode);
   }
   inodes.insert(files.directories().begin(), files.directories().end());
   std::erase_if(inodes, [&](InodeId inode) { return min_copies_of(inode) > takers; });

@@ -55,7 +55,7 @@ struct Scene {
   size_t min_copies_of(InodeId inode);
   // Whether a write needs a new copy in place of a lost one, and only full chunkservers could take it. The writer then
   // waits (docs/limits.md). Needs a leader.
-  bool lacks_replacement(InodeId file);
+  bool lacks_replacement(InodeId file, const Loss& loss);
   // The directories and files for which so many takers are enough. The files must survive the loss, and must not lack
   // a replacement before it. Needs a leader.
   std::set<InodeId> writable_with(size_t takers, const Loss& loss = {});

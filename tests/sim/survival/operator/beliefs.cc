@@ -103,13 +103,16 @@ void Beliefs::believe_df() {
   const std::optional<StatusReply> status = informed_status();
   if (!status) return;
   const InodeId directory = scene_.any_of(scene_.files.directories());
-  const bool has_space = known_takers(*status).size() >= scene_.min_copies_of(directory);
+  const size_t needed = scene_.min_copies_of(directory);
+  Numbers takers = known_takers(*status);
   if (scene_.random->chance(1, 4)) {
     scene_.tell(std::string("fault: the leader restarts"));
     const size_t leader = scene_.cluster.leading_master().value();
     scene_.cluster.master(leader).crash(Crash::kProcess);
     scene_.cluster.start_master(leader);
+    std::erase_if(takers, [this](size_t server) { return orders_.has_just_expired(server); });
   }
+  const bool has_space = takers.size() >= needed;
   const Result<uint64_t> free_bytes = scene_.files.free_bytes(directory);
   if (!free_bytes) return scene_.fail("df: " + free_bytes.error().message());
   const std::string answer = fmt::format("df shows {} free bytes for inode {}", *free_bytes, directory.value);
@@ -122,8 +125,11 @@ void Beliefs::believe_df() {
 }
 
 // `df` assumes the best placement, and counts the space that new chunks leave unused. So somewhat less must fit.
+// Chunkservers with much space take one copy each, so only the other copies share the unused space.
 void Beliefs::fill(InodeId directory, uint64_t promised_bytes, const std::string& after) {
-  const uint64_t unused_bytes = kUnusedBytes * scene_.takers(kUnusedBytes).size() / scene_.min_copies_of(directory);
+  const size_t copies = scene_.min_copies_of(directory);
+  const size_t roomy = std::min(scene_.takers(kSpaceIfNotFull).size(), copies - 1);
+  const uint64_t unused_bytes = kUnusedBytes * (scene_.takers(kUnusedBytes).size() - roomy) / (copies - roomy);
   const uint64_t count = (promised_bytes - std::min(promised_bytes, unused_bytes)) * 3 / 4 / kMiB;
   std::set<InodeId> files;
   while (scene_.ok() && files.size() < count) {

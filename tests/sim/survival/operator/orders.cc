@@ -7,8 +7,9 @@ namespace cairn::survival {
 
 namespace {
 
-constexpr Duration kExpiresEarlyBy = 2s;  // the answer to the order takes time
-constexpr Duration kExpiresLateBy = 30s;  // the log's time stands still while no master leads
+constexpr Duration kExpiresEarlyBy = 2s;   // the answer to the order takes time
+constexpr Duration kExpiresLateBy = 30s;   // the log's time stands still while no master leads
+constexpr Duration kUnloggedTimeMax = 5s;  // a new leader continues from the time of the last entry
 
 CareForServerRequest maintenance_of(ServerId server, Duration time) {
   return {.server = server, .care = ServerCare::kMaintenance, .for_ms = static_cast<uint64_t>(time / 1ms)};
@@ -61,9 +62,14 @@ std::optional<StatusReply> Orders::status() {
   return std::move(*status);
 }
 
+bool Orders::has_just_expired(size_t server) const {
+  return expired_at_.contains(server) && scene_.simulator().now() < expired_at_.at(server) + kUnloggedTimeMax;
+}
+
 void Orders::compare(size_t server, const ServerStatus& shown) {
   const auto fail = [&](const char* what) { scene_.fail(fmt::format("the status {} of server{}", what, server)); };
   if (shown.draining != scene_.servers.is_draining(server)) fail("is wrong about the drain");
+  if (shown.maintenance_ms > 0 && has_just_expired(server)) scene_.servers.set_in_maintenance(server, true);
   const bool was_announced = scene_.servers.is_in_maintenance(server);
   const Duration left = maintenance_ends_[server] - scene_.simulator().now();
   if (shown.maintenance_ms > 0 && (!was_announced || left < -kExpiresLateBy)) fail("still shows a maintenance");
@@ -71,6 +77,7 @@ void Orders::compare(size_t server, const ServerStatus& shown) {
   if (left > kExpiresEarlyBy) fail("omits the maintenance");
   scene_.tell(fmt::format("the maintenance of server{} has expired", server));
   scene_.count("maintenances: expired");
+  expired_at_[server] = maintenance_ends_[server];
   scene_.servers.set_in_maintenance(server, false);
 }
 

@@ -23,6 +23,8 @@ class Orders {
 
   // Asks for the status, and notes the maintenances that have expired. Nullopt: no master leads.
   std::optional<StatusReply> status();
+  // A new leader may continue such a maintenance (docs/limits.md).
+  bool has_just_expired(size_t server) const;
 
  private:
   CareForServerReply send(CareForServerRequest request);
@@ -30,7 +32,7 @@ class Orders {
   void compare(size_t server, const ServerStatus& shown);
 
   Scene& scene_;
-  std::map<size_t, TimePoint> maintenance_ends_;
+  std::map<size_t, TimePoint> maintenance_ends_, expired_at_;
 };
 
 }  // namespace cairn::survival
