@@ -257,8 +257,10 @@ void FileJudge::accept(const Machine& machine) {
     if (was_bumped(data.chunk) || bumped_.contains(data.chunk)) continue;
     if (!disks_.has_copy(data)) continue;  // limits.md: parts do not show whether they have later writes
     // A late replica may have become the chunk since the last read.
-    const uint64_t version = machine.chunk_uncached(data.chunk).value_or(ChunkRecord()).version;
-    if (file.was_read && !disks_.serve_version(disks_.all(), data, version) && disks_.serve(disks_.present(), data))
+    const ChunkRecord chunk = machine.chunk_uncached(data.chunk).value_or(ChunkRecord());
+    if (chunk.shared) continue;  // limits.md: the older copy was cloned
+    const bool is_in_use = disks_.serve_version(disks_.all(), data, chunk.version);
+    if (file.was_read && !is_in_use && disks_.serve(disks_.present(), data))
       record_.fail("the acceptance has given up newer data on a running chunkserver: " + describe(inode));
   }
   kept_.clear();
