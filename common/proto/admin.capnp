@@ -115,7 +115,7 @@ struct FormatStatus {
   finalized @0 :Bool;             # the stored state has the leader's format, which earlier releases cannot use
   previous @1 :Text;              # the oldest release that can use the stored state; empty if it is finalized
   obstacles @2 :List(Text);       # for people: the servers that prevent finalizing
-  finalizesInMs @3 :UInt64;       # until the leader finalizes by itself; 0: finalized, or there are obstacles
+  finalizesInMs @3 :UInt64;       # until the leader finalizes automatically; 0: finalized, or there are obstacles
 }
 
 struct StatusReply {

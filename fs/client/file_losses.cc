@@ -22,7 +22,7 @@ LossRule loss_rule_of(FileLosses::Call call) {
       return {.fails_for_locks = true, .fails_for_data = true, .needs_lock = true, .reports = LossReport::kEverything};
     case kFsync:
       return {.fails_for_locks = true, .fails_for_data = true, .reports = LossReport::kEverything};
-    case kClose:      // a child process closes inherited descriptors without looking at the result
+    case kClose:  // a child process closes inherited descriptors without looking at the result
       return {.fails_for_locks = true, .fails_for_data = true};
     case kOverwrite:  // programs ignore the error, or fall back to writing
       return {.fails_for_locks = true, .fails_for_data = true, .needs_lock = true};
