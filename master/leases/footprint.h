@@ -5,7 +5,6 @@
 #pragma once
 
 #include <array>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -53,7 +52,7 @@ class Footprint {
 
 struct FootprintOptions {
   uint8_t shift = Footprint::kShift;
-  std::chrono::milliseconds shrink_period = std::chrono::seconds(30);  // an unused bit is cleared after one or two
+  uint32_t shrink_period_ms = 30'000;  // an unused bit is cleared after one or two
 };
 
 class FootprintSum {

@@ -38,7 +38,7 @@ std::optional<Footprint> Footprints::stored(SessionId session) const {
 void Footprints::begin_session(SessionId id) {
   Session& session = sessions_.try_emplace(id, options_.shift).first->second;
   session.wanted = stored(id);
-  if (session.wanted) session.due = core_.world().clock().now() + options_.shrink_period;
+  if (session.wanted) session.due = core_.world().clock().now() + std::chrono::milliseconds(options_.shrink_period_ms);
 }
 
 void Footprints::end_session(SessionId session) {
@@ -125,7 +125,7 @@ void Footprints::tend(const std::function<bool(SessionId)>& is_known) {
   size_t work = 0;
   for (auto& [id, session] : sessions_) {
     if (session.due <= now && work < kRecomputedAtOnce && is_known(id)) {
-      session.due = now + options_.shrink_period;
+      session.due = now + std::chrono::milliseconds(options_.shrink_period_ms);
       const size_t weight = weight_of(id);
       if (session.exact_at != weight || !session.recent.empty()) {
         recompute(id, session);

@@ -65,7 +65,7 @@ MAY_INCLUDE = {
     "chunkserver": ["common/*", "chunkserver/*"],
     "fs/client/data": ["common/base", "common/busy", "common/coding", "common/runtime", "common/proto", "common/rpc"],
     "fs/client": ["common/base", "common/locks", "common/namespace", "common/runtime", "common/proto",
-                  "common/rpc", "fs/client/data"],
+                  "common/rpc", "common/coding/code.h", "fs/client/data"],
     "fs/mirror": ["common/base", "common/coding", "common/namespace", "common/proto", "common/runtime",
                   "fs/client/file_system.h"],
     "fs/fuse": ["common/*", "fs/client"],

@@ -24,7 +24,7 @@ const char* outside_footprint(const Client& client, const Inode& inode, const Fo
 FootprintOptions footprints_of(uint64_t seed, const WorkloadOptions& options) {
   const uint64_t drawn = make_seeded_random(seed ^ 0xf007)->below(options.elections ? 3 : 4);
   if (drawn == 3) return {};
-  return {.shift = static_cast<uint8_t>(drawn), .shrink_period = std::chrono::milliseconds(500)};
+  return {.shift = static_cast<uint8_t>(drawn), .shrink_period_ms = 500};
 }
 
 // Null while no running master has applied all that another one had.

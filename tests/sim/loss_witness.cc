@@ -105,9 +105,9 @@ Task<bool> LossWitness::prepare() {
   const std::string added = "data that is not on disk";
   unsynced_content_ = kept + added;
   Sys<uint64_t> written = co_await kernel().write(unsynced_, kept.size(), added);
-  if (random_->chance(1, 3))
-    written.error |= co_await kernel().close(std::exchange(unsynced_, nullptr), kWitnessProcess);
-  co_return written.error == 0;
+  int closed = 0;
+  if (random_->chance(1, 3)) closed = co_await kernel().close(std::exchange(unsynced_, nullptr), kWitnessProcess);
+  co_return written.error == 0 && closed == 0;
 }
 
 Task<int> LossWitness::change(uint64_t how) {

@@ -16,7 +16,7 @@ class FootprintsTest : public ::testing::Test {
 
   static MasterSettings settings() {
     MasterSettings settings = recalls_settings();
-    settings.footprints = {.shift = kShift, .shrink_period = seconds(3)};
+    settings.footprints = {.shift = kShift, .shrink_period_ms = 3000};
     return settings;
   }
   void SetUp() override { pass(seconds(2)); }
