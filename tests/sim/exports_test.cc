@@ -329,7 +329,7 @@ TEST_F(Exports, TheReaderOfARestoredFileKeepsItsSessionThroughTwoElections) {
     EXPECT_EQ(cluster.file_system(mount)->session(), sessions[mount]);
 }
 
-// Found by `cairn_sim --trees --rules`. The writer kept its lease, because the move had compared the earlier exports.
+// Found by `cairn_sim --trees --rules`. The move compared the earlier exports, and left a writer in a read-only one.
 TEST_F(Exports, AWaitingMoveObeysAnExportThatIsAddedMeanwhile) {
   SimCluster cluster(68, {.mounts = 3});
   ASSERT_TRUE(cluster.start());
@@ -345,8 +345,11 @@ TEST_F(Exports, AWaitingMoveObeysAnExportThatIsAddedMeanwhile) {
   ASSERT_FALSE(cluster.run<Result<void>>(0, move, 100ms));
   ask(cluster, "master:9400", SetExportRequest{.rule = {.path = "/other", .client = "*", .read_only = true}});
   cluster.mount_node(2).resume();
-  cluster.simulator().run_for(100ms);
-  EXPECT_TRUE(cluster.run<Result<void>>(1, write_byte).value().failed_with(ErrorCode::kReadOnly));
+  cluster.simulator().run_for(2s);
+  // The mover may not write to the target any more.
+  EXPECT_EQ(cluster.master_server()->machine().lookup(kRootInode, "mine", ReadMode::kMayBlock)->attributes.inode,
+            tree->mine);
+  EXPECT_TRUE(cluster.run<Result<void>>(1, write_byte).value());
 }
 
 TEST_F(Exports, AWaitingMoveRecallsNoFilesIfTheExportsStayEqual) {
