@@ -119,6 +119,9 @@ Task<void> Raises::overtake(ChunkId chunk, uint64_t version, ServerId target) {
   const ChunkLock lock = co_await room_.lock(chunk);
   const Result<ChunkRecord> found = co_await room_.record(chunk);
   if (!found || found->version != version || found->state != ChunkState::kSealed) co_return;
+  // The bump would give up the copies on servers that are down.
+  const auto is_up = [this](ServerId server) { return room_.servers.alive(server); };
+  if (found->redundancy(is_up).copies() < found->redundancy().copies()) co_return;
   (void)co_await raise(chunk, SessionId{});  // after a failure, the next copy leads here again
 }
 
