@@ -11,6 +11,12 @@ namespace cairn {
 namespace {
 constexpr Duration kCatchUpWait = std::chrono::seconds(1);  // per renewal; well below the time of a request
 constexpr uint64_t kBackgroundPatienceMs = 5 * 60'000;      // see Urgency::kCanWait
+
+// A renewal grants less than the session time while a recall is unanswered. That must not shorten the allowed silence.
+bool has_missed_renewals(MasterCore& core, SessionId session) {
+  const Result<SessionRecord> record = core.machine().session(session);
+  return record && core.log_time_ms() >= record->renewed_ms + core.machine().cluster().session_ms;
+}
 }  // namespace
 
 Lapses::Lapses(MasterCore& core, LeaseTable& table, Recalls& recalls, Duration grace)
@@ -97,7 +103,7 @@ void Lapses::look() {
   for (const SessionId session : sessions) {
     if (has_lapsed(session)) {
       fall_silent(session);
-    } else if (may_lapse(session) && recalls_.time_is_over(session)) {
+    } else if (may_lapse(session) && recalls_.time_is_over(session) && has_missed_renewals(core_, session)) {
       tasks_.spawn(lapse(session));
     }
   }
