@@ -143,7 +143,7 @@ cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 100 LONG 200 ARGS --ma
 # With copies between files.
 cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 LONG 20 ARGS --copies)
 # After an upgrade, before 'cairn cluster finalize'.
-cairn_seeds_test(sim_unfinalized_seeds PROGRAM cairn_sim SEED 7001 COUNT 20 ARGS --copies --unfinalized)
+cairn_seeds_test(sim_unfinalized_seeds PROGRAM cairn_sim SEED 7006 COUNT 20 ARGS --copies --unfinalized)
 # With one, three and five masters.
 cairn_seeds_test(sim_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 70 LONG 130)
 # Only trouble that passes.

@@ -68,6 +68,9 @@ Task<void> LossWitness::compete(std::shared_ptr<LossWitness> self) {
 // ---- the holder
 
 Task<void> LossWitness::hold(std::shared_ptr<LossWitness> self) {
+  // If the holder's machine crashes, the rival keeps the witness, but the files must end before their kernel.
+  const auto drop_files = [](LossWitness* witness) { witness->locked_ = witness->unsynced_ = nullptr; };
+  const std::unique_ptr<LossWitness, decltype(drop_files)> files(self.get(), drop_files);
   const bool prepared = co_await self->prepare();
   const Parts& parts = self->parts_;
   Random& random = *self->random_;
