@@ -211,9 +211,19 @@ def only_the_first_volume_freezes_the_mounts(cluster):
         controller.CreateSnapshot(name="s", source_volume_id=busy)
         before = freezes()
 
-        def live(number):
+        def create(number):
+            """Calls with the same source take turns. Like Kubernetes, this repeats a call that has waited too long."""
             source = {"snapshot": "s"} if number % 10 == 0 else {}
-            volume = controller.create(f"v-{number}", MIB, trashTime="1h", **source).volume_id
+            deadline = time.monotonic() + PATIENCE
+            while True:
+                try:
+                    return controller.create(f"v-{number}", MIB, trashTime="1h", **source).volume_id
+                except Refused as refusal:
+                    if not source or refusal.code != "ABORTED" or time.monotonic() > deadline:
+                        raise
+
+        def live(number):
+            volume = create(number)
             controller.ControllerExpandVolume(volume_id=volume, capacity_range={"required_bytes": 2 * MIB})
             assert size_of(f"{controller.mount}/csi/{volume}") == 2 * MIB
             controller.DeleteVolume(id=volume)
