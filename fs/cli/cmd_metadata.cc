@@ -55,6 +55,7 @@ const char* kind_name(char kind) {
                                                      {'o', "open_chunks"},
                                                      {'p', "orphans"},
                                                      {'q', "orphans_of_sessions"},
+                                                     {'F', "footprints"},
                                                      {'r', "chunk_refs"},
                                                      {'s', "chunks_of_servers"},
                                                      {'t', "trees"},
