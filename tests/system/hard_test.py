@@ -83,15 +83,18 @@ def calls_wait_for_the_master_but_signals_and_df_do_not(cluster):
         cluster.kill("master")
         go(*jobs[1:], victims[1])
         wait_for_outage(cluster, "masters", 5)
-        go(jobs[0], victims[0], outsider)
+        go(victims[0], outsider)
         assert run(["df", "--output=size", mnt], **NOBODY).stdout == size
         time.sleep(2)
-        assert_waiting(*jobs, *victims, outsider)
+        assert_waiting(*jobs[1:], *victims, outsider)
         kill(*victims)
         waiting = cluster.metrics(mnt)["cairn_fuse_requests_waiting"]
         for _ in range(5):
             assert run(["timeout", "-s", "KILL", "0.2", "stat", f"{mnt}/file"], check=False).returncode != 1
         wait_for("the calls of killed programs to end", lambda: cluster.metrics(mnt)["cairn_fuse_requests_waiting"] <= waiting)
+        go(jobs[0])  # only now, because the kernel cannot kill a program that waits for this one's directory
+        time.sleep(3)
+        assert_waiting(*jobs)
         cluster.up()
         assert_success(*jobs)
         refusal = outsider.stdout.read()
