@@ -1,6 +1,7 @@
 // The state after a recovery from a metadata dump, when chunkservers may be newer. No number is assigned twice, no
 // chunk that only servers know is removed, and the newest version of a chunk on the servers is the right one.
 #include <algorithm>
+#include <string_view>
 #include <utility>
 
 #include "common/base/units.h"
@@ -20,6 +21,8 @@
 
 namespace cairn {
 namespace {
+
+constexpr std::string_view kRestoreProgram = "restore";  // of the session that owns the chunks to recover
 
 ReplicaRecord replica_of(const AdoptReplicas& adopt, const AdoptReplicas::Item& item, const ServerRecord& server) {
   ReplicaRecord replica = make_replica({adopt.server, ReplicaState::kCurrent, adopt.incarnation}, server);
@@ -149,6 +152,13 @@ void lose_in_snapshots(Transaction& tx, const ChunkRecord& chunk, ChunkRef ref) 
   keep_ref(tx, chunk.owner, chunk.index, ref);
 }
 
+// Whether an open chunk was certainly written after its ref got its limit. A writer's record may lack writes from
+// before the truncation. But a chunk that an earlier recovery has opened has the length of a replica.
+bool is_rewritten(const Transaction& tx, const AttachFound& found, const ChunkRecord& chunk) {
+  const std::optional<SessionRecord> owner = tx.session(chunk.session);
+  return owner && owner->program == kRestoreProgram && found.length != chunk.length;
+}
+
 // For a chunk of the dump that was written afterwards. `session` owns the chunks to recover.
 Reply follow_writes(Transaction& tx, const AttachFound& found, const ChunkRecord& chunk, SessionId session) {
   std::optional<InodeRecord> inode = tx.inode(found.inode);
@@ -158,12 +168,13 @@ Reply follow_writes(Transaction& tx, const AttachFound& found, const ChunkRecord
     return Error(ErrorCode::kStale, "chunk " + to_string(found.chunk) + " already belongs to a file");
   Attributes& a = inode->attributes;
   const FileBytes bytes = bytes_of(*inode);
-  if (chunk.state == ChunkState::kOpen) {
+  const bool is_in_snapshot = is_frozen(tx, found.inode, *ref);
+  if (chunk.state == ChunkState::kOpen && (is_in_snapshot || !is_rewritten(tx, found, chunk))) {
     // The writes may be older than a truncation or a snapshot, so the ref stays as it is.
     a.size = std::max(a.size, found.index * kChunkSizeBytes + std::min(found.length, ref->limit));
   } else {
     a.size = size_with(tx, *inode, found);
-    if (is_frozen(tx, found.inode, *ref)) lose_in_snapshots(tx, chunk, *ref);
+    if (is_in_snapshot) lose_in_snapshots(tx, chunk, *ref);
     ref->limit = UINT32_MAX;  // a writer first cuts the chunk off there
     ref->since = current_stamp(tx);
     allocate_ref(tx, *inode, *ref, found.allocated_bytes);
@@ -287,7 +298,7 @@ Reply apply_command(Transaction& tx, const BeginRestore& begin) {
   const SessionId owner{counters.next_session++};
   tx.put_session(owner, SessionRecord{.host = {},
                                       .mountpoint = {},
-                                      .program = "restore",
+                                      .program = std::string(kRestoreProgram),
                                       .opened_ms = counters.log_time_ms,
                                       .renewed_ms = counters.log_time_ms,
                                       .ended = true});

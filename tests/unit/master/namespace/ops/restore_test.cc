@@ -165,6 +165,22 @@ TEST_F(RestoreTest, FoundChunksBecomePartOfTheirFile) {
   EXPECT_EQ(servers_of(newer), (std::vector<uint64_t>{2}));
 }
 
+TEST_F(RestoreTest, AnotherLengthEndsTheLimitOfAChunkThatAnEarlierRestoreHasOpened) {
+  const InodeId file = file_with_chunks("f", 1);
+  const ChunkId id = only_chunk(file);
+  ASSERT_TRUE(resize(file, 100));
+  ASSERT_TRUE(begin());
+  ASSERT_TRUE(attach(AttachFound{.inode = file, .chunk = id, .length = 5000}));
+  EXPECT_EQ(attributes(file).size, 100u) << "the writer's data may be older than the truncation";
+  ASSERT_TRUE(adopt(1, held(id, 4)));
+  ASSERT_TRUE(leader.command(BeginRestore{.taken_ns = 2, .first = 2 * kFirst}));
+  ASSERT_TRUE(attach(AttachFound{.inode = file, .chunk = id, .length = 4096}));
+  EXPECT_EQ(attributes(file).size, 100u) << "the chunk may only have been recovered";
+  ASSERT_TRUE(attach(AttachFound{.inode = file, .chunk = id, .length = 200}));
+  EXPECT_EQ(attributes(file).size, 200u);
+  EXPECT_EQ(machine().layout(file, 0, 1, ReadMode::kMayBlock)->at(0).limit, UINT32_MAX);
+}
+
 TEST_F(RestoreTest, AnOlderChunkNeverTakesThePlaceOfANewerOne) {
   const ChunkGrant older = grant();
   const InodeId file = file_with_chunks("f", 1);
