@@ -17,6 +17,11 @@ namespace {
 
 constexpr uint32_t kDirectoryEntriesMax = 4096;
 
+// A chunk's min_copies can exceed its goal, for example if the goal was lowered before the chunk's first commit.
+bool needs_garbage(const Redundancy& left) {
+  return left.is_under_minimum() && left.is_under_goal();
+}
+
 // `answer`, unless a record could not be read.
 template <class T>
 Result<T> checked(const RecordReader& reader, Result<T> answer) {
@@ -265,7 +270,7 @@ Result<GarbagePage> Machine::due_garbage(ServerId server, uint64_t now_ms, uint3
                 page.next = {.due_ms = keys::second_id(key), .chunk = ChunkId{id.value + 1}};
                 const std::optional<ChunkRecord> whole = reader.chunk(whole_of(id));
                 const std::optional<ChunkRecord> chunk = stored_as(id, whole);
-                const bool kept = (whole && whole->redundancy(counts).is_under_minimum()) ||
+                const bool kept = (whole && needs_garbage(whole->redundancy(counts))) ||
                                   (chunk && (chunk->replica_on(server) || chunk->pending));
                 std::optional<GarbageRecord> garbage = reader.garbage(server, id);
                 if (garbage && !kept) page.chunks.push_back({id, garbage->version, garbage->due_ms});

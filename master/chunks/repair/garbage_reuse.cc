@@ -17,7 +17,8 @@ constexpr int kPauseAfterReading = 10;  // times the duration of the search
 
 bool is_needed(const ChunkRecord& chunk, ChunkId id, const std::vector<ServerId>& present) {
   const auto is_present = [&present](ServerId server) { return std::ranges::binary_search(present, server); };
-  if (!chunk.redundancy(is_present).is_under_minimum()) return false;
+  const Redundancy left = chunk.redundancy(is_present);
+  if (!left.is_under_minimum() || !left.is_under_goal()) return false;
   if (!is_part(id)) return true;
   const ReplicaRecord& recorded = chunk.pieces().at(part_number(id));
   return recorded.state != ReplicaState::kCurrent || !is_present(recorded.server);

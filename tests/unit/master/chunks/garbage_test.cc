@@ -29,6 +29,23 @@ TEST(GarbageTest, WhatIsRemovedIsDeletedWhenTheGraceTimeIsOver) {
   EXPECT_EQ(servers.count("delete"), 3u) << "each chunkserver must get one order";
 }
 
+TEST(GarbageTest, AChunkAtItsGoalKeepsNoGarbageDespiteAHigherMinCopies) {
+  SimServers servers(3, {.delete_grace = 1s});
+  const InodeId inode = servers.client.make("f");
+  const ChunkGrant grant =
+      servers.client.mutate(GrantChunksOp{.goal = 3, .placements = std::vector<std::vector<ServerId>>(1)})
+          ->grants.at(0);
+  ASSERT_TRUE(servers.client.mutate(SetGoalOp{.inode = inode, .goal = 1, .label = {}}));
+  servers.run_for(2s);
+  for (uint64_t id = 1; id <= 3; ++id)
+    servers[id].hold(grant.chunk, grant.version, kMiB);
+  const CommitOp::Chunk written{.chunk = grant.chunk, .version = grant.version, .length = kMiB, .seal = true};
+  ASSERT_TRUE(servers.client.mutate(CommitOp{.inode = inode, .size_at_least = kMiB, .chunks = {written}}));
+  ASSERT_EQ(servers.record(grant.chunk).min_copies, 2);
+  servers.run_for(60s);
+  EXPECT_EQ(servers[1].chunks.size() + servers[2].chunks.size() + servers[3].chunks.size(), 1U);
+}
+
 TEST(GarbageTest, AServerThatHangsHoldsUpNoOther) {
   SimServers servers(3, {.delete_grace = 1s});
   const SimServers::File file = servers.write("f");
