@@ -209,6 +209,7 @@ bool set_aside(Transaction& tx, const ChunkRef& ref, const ChunkRecord& chunk) {
   file.chunk_count = 1;
   file.cold_goal = ref.cold_goal;
   file.attributes.goal = chunk.goal;
+  file.attributes.min_copies = std::min(file.attributes.min_copies, chunk.goal.copies());
   file.attributes.size = chunk.length;
   tx.put_inode(file);
   return true;

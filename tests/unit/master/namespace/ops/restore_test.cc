@@ -181,6 +181,17 @@ TEST_F(RestoreTest, AnotherLengthEndsTheLimitOfAChunkThatAnEarlierRestoreHasOpen
   EXPECT_EQ(machine().layout(file, 0, 1, ReadMode::kMayBlock)->at(0).limit, UINT32_MAX);
 }
 
+TEST_F(RestoreTest, AFileThatIsSetAsideNeedsNoMoreCopiesThanItsGoal) {
+  const InodeId id = file(kRootInode, "f");
+  ASSERT_TRUE(mutate(SetGoalOp{.inode = id, .goal = 1}));
+  const ChunkId first{machine().counters().next_chunk + 1}, second{first.value + 1};
+  ASSERT_TRUE(begin());
+  ASSERT_TRUE(attach(AttachFound{.inode = id, .chunk = first, .length = 10}));
+  ASSERT_TRUE(attach(AttachFound{.inode = id, .chunk = second, .length = 10}));
+  ASSERT_NE(chunk(first).owner, id);
+  EXPECT_EQ(attributes(chunk(first).owner).min_copies, 1);
+}
+
 TEST_F(RestoreTest, AnOlderChunkNeverTakesThePlaceOfANewerOne) {
   const ChunkGrant older = grant();
   const InodeId file = file_with_chunks("f", 1);
