@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/part_id.h"
+#include "master/chunks/compare/sequences.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/lost_since_dump.h"
 
@@ -127,6 +128,12 @@ Task<Result<void>> GarbageReuse::reuse(ServerId server, std::vector<Wanted> want
   const Result<ReplyBody> done = co_await room_.core.propose(std::move(command), true);
   if (!done) co_return done.error();
   log_info("master.garbage_reused", "server={} chunks={}", server, count);
+  // The record must learn the copy's last sequence number. Otherwise a copy without the later writes would count, too.
+  for (const Wanted& one : wanted) {
+    if (one.open || !one.may_be_ahead) continue;
+    Result<ChunkRecord> chunk = co_await room_.record(one.id);
+    if (chunk) (void)co_await check_replicas(&room_, {one.id, std::move(*chunk)});  // the audit repeats it
+  }
   co_return Result<void>();
 }
 

@@ -152,6 +152,35 @@ TEST_F(RestoredChunksTest, AnUnsealedReplicaThatIsReportedEarlyBecomesTheLastCop
   EXPECT_TRUE(servers_.record(file.chunk).is_on(other.id()));
 }
 
+TEST_F(RestoredChunksTest, ALastCopyWithLaterWritesOutdatesTheOtherGarbage) {
+  const SimServers::File file = servers_.write("f", true, 2);
+  testing::SimServer& newer = servers_[file.servers.front()];
+  testing::SimServer& older = servers_[file.servers.back()];
+  ReplicatedLog& log = servers_.master.server()->log();
+  servers_.master.node().spawn(propose(&log, encode_command(NoteSequences{{{file.chunk, 1, 1}}})));
+  servers_.run_for(1s);
+  take_export();
+  newer.kill();
+  older.kill();
+  newer.hold(file.chunk, 1, 2 * kMiB, 9);
+  servers_[6 - file.servers.front() - file.servers.back()].refuses = ErrorCode::kIo;
+  restore();
+  SimClient client(servers_.master, "after it");
+  servers_.run_for(20s);
+  for (const uint64_t id : file.servers)
+    ASSERT_TRUE(client.ask(RemoveServerRequest{.server = ServerId{id}, .force = true}));
+  servers_.run_for(20s);
+  ASSERT_TRUE(client.ask(AcceptRestoreRequest{}));
+  older.refuses = ErrorCode::kIo;
+  newer.start(servers_.master);
+  servers_.run_for(10s);
+  older.start(servers_.master);
+  servers_.run_for(10s);
+  EXPECT_TRUE(servers_.record(file.chunk).is_on(newer.id()));
+  EXPECT_EQ(servers_.record(file.chunk).sequence, 9U);
+  EXPECT_FALSE(servers_.record(file.chunk).is_on(older.id()));
+}
+
 TEST_F(RestoredChunksTest, ANewLeaderAcceptsOnlyAfterTheReports) {
   servers_.write("f");
   take_export();
