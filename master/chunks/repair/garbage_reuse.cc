@@ -14,7 +14,7 @@ namespace cairn {
 namespace {
 constexpr Duration kReusePauseMin = std::chrono::seconds(2);
 constexpr Duration kReusePauseMax = std::chrono::minutes(1);
-constexpr int kPauseAfterReading = 10;  // times the duration of the search
+constexpr int kPauseAfterReading = 10;  // times the duration of a search's reads
 
 bool is_needed(const ChunkRecord& chunk, ChunkId id, const std::vector<ServerId>& present) {
   const auto is_present = [&present](ServerId server) { return std::ranges::binary_search(present, server); };
@@ -71,12 +71,12 @@ bool GarbageReuse::may_be_needed() const {
 Task<void> GarbageReuse::run() {
   for (Duration pause = kReusePauseMin;;) {
     (void)co_await tasks_.sleep_for(pause);
-    const TimePoint began = room_.now();
+    reading_ = {};
     for (const ServerId server : may_be_needed() ? room_.servers.alive_ids() : std::vector<ServerId>()) {
       const Result<void> searched = co_await search(server);
       if (!searched) room_.chunk_log.failed("master.reuse_failed", searched.error(), "server={}", server);
     }
-    pause = std::clamp<Duration>((room_.now() - began) * kPauseAfterReading, kReusePauseMin, kReusePauseMax);
+    pause = std::clamp<Duration>(reading_ * kPauseAfterReading, kReusePauseMin, kReusePauseMax);
   }
 }
 
@@ -87,7 +87,9 @@ Task<Result<void>> GarbageReuse::search(ServerId server) {
     auto ask = [server, after, present = present_servers()](Machine& machine) {
       return read(machine, server, after, present);
     };
+    const TimePoint began = room_.now();
     Result<Page> page = co_await room_.look(std::move(ask));
+    reading_ += room_.now() - began;
     if (!page) co_return page.error();
     after = page->last;
     std::erase_if(page->wanted, [this](const Wanted& one) { return room_.running.contains(whole_of(one.id)); });

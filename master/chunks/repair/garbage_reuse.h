@@ -47,6 +47,7 @@ class GarbageReuse {
 
   ChunkRoom& room_;
   Garbage& garbage_;
+  Duration reading_{};  // in the latest search; waits for servers do not count
   TaskGroup tasks_;
 };
 

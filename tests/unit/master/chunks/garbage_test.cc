@@ -46,6 +46,32 @@ TEST(GarbageTest, AChunkAtItsGoalKeepsNoGarbageDespiteAHigherMinCopies) {
   EXPECT_EQ(servers[1].chunks.size() + servers[2].chunks.size() + servers[3].chunks.size(), 1U);
 }
 
+TEST(GarbageTest, ASlowAnswerDoesNotPostponeTheNextSearchForALastCopy) {
+  SimServers servers(3);
+  const SimServers::File file = servers.write("f", true, 1);
+  testing::SimServer& holder = servers[file.servers.front()];
+  const auto restart = [&](Duration time) {
+    holder.kill();
+    servers.run_for(time);
+    holder.start(servers.master);
+  };
+  restart(1s);
+  servers.run_for(5s);
+  ASSERT_EQ(servers.record(file.chunk).sequence, 1U);
+  holder.kill();
+  servers.run_for(20s);
+  ASSERT_TRUE(servers.client.ask(RemoveServerRequest{.server = holder.id(), .force = true}));
+  servers.run_for(5s);
+  holder.stat_delay = 60s;
+  holder.start(servers.master);
+  servers.run_for(6s);
+  ASSERT_FALSE(servers.record(file.chunk).redundancy().is_readable());
+  holder.stat_delay = {};
+  restart(1s);
+  servers.run_for(10s);
+  EXPECT_TRUE(servers.record(file.chunk).redundancy().is_readable());
+}
+
 TEST(GarbageTest, AServerThatHangsHoldsUpNoOther) {
   SimServers servers(3, {.delete_grace = 1s});
   const SimServers::File file = servers.write("f");
