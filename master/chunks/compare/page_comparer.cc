@@ -98,6 +98,7 @@ struct PageComparer::Differences {
   HeldPage page;
   bool routine = false;
   std::optional<RestoreRecord> restore;
+  uint64_t version_floor = 0;
   std::vector<ServerId> formerly;  // LiveServer::formerly
   bool knows_moves = false;        // all masters know MoveReplicas
 
@@ -183,6 +184,7 @@ void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRe
                            .server = page.server,
                            .formerly = formerly,
                            .next_chunk = page.next_chunk,
+                           .version_floor = version_floor,
                            .is_routine = routine,
                            .knows_moves = knows_moves};
   if (restore) note_restored(status, judge_restored_replica(facts));
@@ -411,6 +413,7 @@ Task<Result<void>> PageComparer::compare_next(ChunkPass* pass) {
   Differences asked{.page = {pass->server, pass->after, end, next_chunk, std::move(listed->chunks)},
                     .routine = pass->routine,
                     .restore = machine.restore(),
+                    .version_floor = machine.cluster().version_floor,
                     .formerly = live->formerly,
                     .knows_moves = room_.core.all_have(Ability::kMovedReplicas)};
   auto find = [&machine, asked = std::move(asked)]() mutable -> Result<Differences> {

@@ -8,8 +8,13 @@
 namespace cairn {
 
 namespace {
-bool is_too_new(const ReplicaStatus& status, const ChunkRecord& chunk) {
-  return !is_part(status.chunk) && chunk.refs > 0 && status.version > std::max(chunk.version, chunk.highest_version);
+// A higher version is harmless only if these masters have begun it, because nothing was written under it then. The
+// masters before a recovery of the metadata may have finished theirs.
+bool is_too_new(const ReplicaFacts& facts) {
+  const ReplicaStatus& status = facts.status;
+  const ChunkRecord& chunk = *facts.chunk;
+  if (is_part(status.chunk) || chunk.refs == 0 || status.version <= chunk.version) return false;
+  return status.version > chunk.highest_version || status.version < facts.version_floor;
 }
 
 // The record does not name the server. Only this function gives verdicts that delete.
@@ -19,7 +24,7 @@ ReplicaVerdict judge_unnamed_replica(const ReplicaFacts& facts) {
   if (whole_of(status.chunk) >= facts.next_chunk) return ReplicaVerdict::kKeep;
   if (is_part(status.chunk) && (!chunk || status.version < chunk->version)) return ReplicaVerdict::kOldPart;
   // The chunk adopts this replica if it loses its last copy, but never adopts garbage.
-  if (chunk && is_too_new(status, *chunk) && chunk->redundancy().is_under_minimum()) return ReplicaVerdict::kKeep;
+  if (chunk && is_too_new(facts) && chunk->redundancy().is_under_minimum()) return ReplicaVerdict::kKeep;
   // Without an intact replica, a version bump needs GarbageReuse to find this copy. Nothing is deleted before that.
   if (chunk && !is_part(status.chunk) && !chunk->is_coded() && !chunk->redundancy().is_readable())
     return ReplicaVerdict::kGarbage;
@@ -34,7 +39,7 @@ ReplicaVerdict judge_replica(const ReplicaFacts& facts) {
   if (facts.restore && (!facts.restore->finished || !named)) return ReplicaVerdict::kKeep;
   if (moved_from(facts)) return ReplicaVerdict::kMoved;
   if (!named) return judge_unnamed_replica(facts);
-  if (is_too_new(facts.status, *facts.chunk)) return ReplicaVerdict::kTooNew;
+  if (is_too_new(facts)) return ReplicaVerdict::kTooNew;
   if (named->state != ReplicaState::kCurrent) return ReplicaVerdict::kKeep;
   if (facts.status.version < facts.chunk->version) return ReplicaVerdict::kCheckVersion;
   if (may_be_outdated(facts.status, *facts.chunk, !facts.is_routine)) return ReplicaVerdict::kCheckWrites;
@@ -46,7 +51,7 @@ ServerId moved_from(const ReplicaFacts& facts) {
   const ReplicaStatus& status = facts.status;
   const ChunkRecord& chunk = *facts.chunk;
   const uint64_t newest = chunk.pending ? chunk.pending->version : chunk.version;
-  if (status.version < chunk.version || status.version > newest) return {};
+  if (status.version < chunk.version || status.version > newest || is_too_new(facts)) return {};
   if (!status.complete || status.sequence < chunk.sequence) return {};
   if (chunk.pending && is_part(status.chunk)) return {};
   if (const ReplicaRecord* named = chunk.replica_on(facts.server))

@@ -19,6 +19,7 @@ struct ReplicaFacts {
   ServerId server;                         // has listed the replica
   std::span<const ServerId> formerly;      // the servers to which its disks have belonged
   ChunkId next_chunk;                      // ids from here on were assigned after the server was asked
+  uint64_t version_floor = 0;              // as in ClusterRecord
   bool is_routine = false;                 // as in ChunkPass
   bool knows_moves = false;                // all masters know MoveReplicas
 };

@@ -28,6 +28,7 @@ class ReplicaVerdicts : public ::testing::Test {
     ServerId joiner = {};     // of a pending bump to version 6
     uint64_t granted_to = 0;  // a session; the chunk belongs to no file yet
     bool is_open = false;
+    uint64_t floor = 0;  // with a joiner: the metadata was recovered, and the pending version is above this one
     // The pass:
     bool is_routine = false;
     bool knows_moves = true;
@@ -43,13 +44,15 @@ class ReplicaVerdicts : public ::testing::Test {
               .refs = given.granted_to == 0 ? 1U : 0U,
               .replicas = {{given.named, given.state}},
               .sequence = 9};
-    if (given.joiner) chunk_.pending = PendingRaise{.version = 6, .joiners = {given.joiner}};
+    if (given.floor != 0) chunk_.highest_version = given.floor + 1;
+    if (given.joiner) chunk_.pending = PendingRaise{.version = chunk_.highest_version, .joiners = {given.joiner}};
     return {.status = status_,
             .chunk = given.named ? &chunk_ : nullptr,
             .restore = restore,
             .server = kHere,
             .formerly = {&kFormer, 1},
             .next_chunk = kNext,
+            .version_floor = given.floor,
             .is_routine = given.is_routine,
             .knows_moves = given.knows_moves};
   }
@@ -70,6 +73,9 @@ TEST_F(ReplicaVerdicts, OnlyAReplicaThatNoRecordNeedsIsDeleted) {
       {"newer", {.version = 6}, kTooNew},
       {"newer, and marked", {.version = 6, .state = kMissing}, kTooNew},
       {"newer during a bump", {.version = 6, .joiner = kOther}, kKeep},
+      {"newer during a bump after a recovery", {.version = 101, .joiner = kOther, .floor = 100}, kKeep},
+      {"missed by a recovery", {.version = 6, .joiner = kOther, .floor = 100}, kTooNew},
+      {"missed by a recovery, and marked", {.version = 6, .state = kMissing, .joiner = kOther, .floor = 100}, kTooNew},
       {"lacks writes", {.sequence = 8}, kCheckWrites},
       {"open, after a restart", {.is_open = true}, kCheckWrites},
       {"open, in an audit", {.is_open = true, .is_routine = true}, kKeep},
