@@ -271,8 +271,8 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " answers");
   const uint64_t highest =
       std::ranges::max(answers, {}, [](const Answer& one) { return one.status.sequence; }).status.sequence;
-  // The replicas of a sealed chunk must be equal, also if its record has no sequence number.
-  if (record.state == ChunkState::kSealed && record.sequence == 0) record.sequence = highest;
+  // The replicas of a sealed chunk must be equal, also if its record has no sequence number or too low a one.
+  if (record.state == ChunkState::kSealed) record.sequence = std::max(record.sequence, highest);
   record.sequence = std::max(record.sequence, synced);
   if (highest < record.sequence)
     co_return Error(ErrorCode::kTooFewReplicas, "only outdated replicas of chunk " + to_string(chunk) + " answer");

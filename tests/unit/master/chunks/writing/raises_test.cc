@@ -65,6 +65,19 @@ TEST_F(RaisesTest, AServerThatHasLostItGetsItAgain) {
   EXPECT_EQ(servers_[file.servers[2]].count("copy"), 1u);
 }
 
+// The writer would take the later writes of one replica for its own.
+TEST_F(RaisesTest, ASealedChunksReplicasAreMadeEqualDespiteTooLowARecordedSequence) {
+  const SimServers::File file = servers_.write("f");
+  const ChunkGrant grant = open(file).value().grant;
+  const CommitOp::Chunk closed{
+      .chunk = file.chunk, .version = grant.version, .length = kMiB, .seal = true, .sequence = 1};
+  ASSERT_TRUE(servers_.client.mutate(CommitOp{.inode = file.inode, .chunks = {closed}}));
+  ASSERT_EQ(servers_.record(file.chunk).sequence, 1u);
+  servers_[file.servers[0]].hold(file.chunk, grant.version, kMiB, 2);
+  EXPECT_EQ(open(file).value().sequence, 2u);
+  EXPECT_EQ(servers_.count("copy"), 2u);
+}
+
 TEST_F(RaisesTest, WithTooFewServersNobodyWrites) {
   const SimServers::File file = servers_.write("f");
   for (uint64_t id = 1; id <= 4; ++id)
