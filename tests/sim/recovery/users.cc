@@ -83,7 +83,7 @@ void Users::change() {
   const uint64_t choice = random.below(40);
   if (inodes.empty() || (choice < 4 && inodes.size() < kFilesMax)) return create();
   const InodeId inode = scene_.any_of(inodes);
-  if (choice < 6) return remove(inode);
+  if (choice < 6) return has_waiting_writer(inode) ? void() : remove(inode);
   if (choice < 9) return set_goal(inode);
   if (choice < 11) return snapshots_.size() < kSnapshotsMax ? take_snapshot() : void();
   if (choice < 12) return snapshots_.empty() ? void() : delete_snapshot(scene_.any_of(snapshots_));
@@ -100,6 +100,13 @@ void Users::change() {
     write_somewhere(inode);
   }
   if (random.chance(3, 4)) close(inode);
+}
+
+// consistency.md: a mount keeps a failed write while the chunkservers are down, and other mounts wait for that file.
+bool Users::has_waiting_writer(InodeId inode) {
+  const ChunkId chunk = chunk_of(inode).id;
+  return file(inode).states.back().cause == Cause::kFailure && chunk &&
+         !scene_.disks.hold(scene_.disks.present(), {chunk});
 }
 
 InodeId Users::create_empty() {

@@ -60,6 +60,7 @@ class Users {
   FileChunk chunk_of(InodeId inode);
   std::map<std::string, InodeId> list(const std::string& path);
 
+  bool has_waiting_writer(InodeId inode);
   InodeId create_empty();
   // Makes the file's content known if that is possible.
   bool settle(InodeId inode);
