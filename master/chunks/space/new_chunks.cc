@@ -59,10 +59,23 @@ Task<Error> NewChunks::refuse(Error error, SessionId writer, InodeId inode, uint
   auto ask = [inode, index](Machine& machine, ReadMode mode) { return machine.layout(inode, index, 1, mode); };
   const Result<std::vector<FileChunk>> layout = co_await room_.core.read(ask);
   const bool found = layout && !layout->empty() && layout->front().index == index;
-  if (found) note_refusal(writer, layout->front().chunk);
+  if (found) {
+    note_refusal(writer, layout->front().chunk);
+    const Result<void> may_wait = co_await check_worth_waiting(inode, layout->front().chunk);
+    if (!may_wait) co_return may_wait.error();
+  }
   // If the chunk is gone, the next attempt finds out why.
   const bool waits = lacks_room && (!found || room_comes(when_writable(room_.servers, layout->front().chunk)));
   co_return waits ? room_is_being_freed() : error;
+}
+
+// A mount holds a deleted file until its data is written. For a lost chunk, it would do so forever, and block all
+// snapshots. Mounts take kOldVersion as final, and report it as EIO.
+Task<Result<void>> NewChunks::check_worth_waiting(InodeId inode, ChunkRecord chunk) {
+  if (chunk.refs == 0 || chunk.redundancy().is_readable()) co_return Result<void>();
+  const Result<InodeRecord> file = co_await room_.inode(inode);
+  if (!file || file->attributes.nlink > 0) co_return Result<void>();
+  co_return Error(ErrorCode::kOldVersion, "inode " + to_string(inode) + " was deleted, and its chunk is lost");
 }
 
 void NewChunks::note_refusal(SessionId writer, const ChunkRecord& chunk) {

@@ -23,8 +23,11 @@ class NewChunks {
   // Call this when a writer finds no space. True if some is being freed, or may return with a chunkserver: the writer
   // should try again after pause(). `min_copies`: the writer's.
   bool room_comes(uint8_t min_copies);
-  // The answer to a writer that could not open or decode this chunk of a file: `error`, or room_is_being_freed().
+  // The answer to a writer that could not open or decode this chunk of a file: `error`, room_is_being_freed(), or
+  // the error of check_worth_waiting().
   Task<Error> refuse(Error error, SessionId writer, InodeId inode, uint64_t index);
+  // Fails if the writer must give up its data, because the file was deleted and this chunk has no copy left.
+  Task<Result<void>> check_worth_waiting(InodeId inode, ChunkRecord chunk);
   // A writer has found too few chunkservers for a chunk with this min_copies.
   void note_refusal(uint8_t min_copies) { refused_at_[min_copies] = room_.now(); }
   // Likewise for an existing chunk. The writer then counts in WriterWaits, unless the chunk is lost.

@@ -71,6 +71,8 @@ Task<Result<OpenChunkReply>> FailedReplicas::replace_now(ReplicaFailedRequest re
     co_return Error(ErrorCode::kStale, chunk + " no longer belongs to this session");
   const Result<void> writable = co_await raises_.check_not_locked(request.chunk);
   if (!writable) co_return writable.error();
+  const Result<void> may_wait = co_await new_chunks_.check_worth_waiting(found->owner, *found);
+  if (!may_wait) co_return may_wait.error();
   note_failures(request, full);
   const std::vector<ServerId> without = full ? std::vector<ServerId>() : request.failed;
   Result<Raises::Raised> raised =

@@ -78,6 +78,21 @@ TEST_F(RaisesTest, ASealedChunksReplicasAreMadeEqualDespiteTooLowARecordedSequen
   EXPECT_EQ(servers_.count("copy"), 2u);
 }
 
+TEST_F(RaisesTest, TheWriterOfALostChunkWaitsOnlyUntilItsFileIsDeleted) {
+  const SimServers::File file = servers_.write("f", false, 1);
+  const ServerId holder{file.servers.front()};
+  servers_[holder.value].kill();
+  servers_.run_for(20s);
+  ASSERT_TRUE(servers_.client.ask(RemoveServerRequest{.server = holder, .force = true}));
+  servers_.run_for(5s);
+  const ReplicaFailedRequest failed{.chunk = file.chunk, .version = 1, .failed = {holder}};
+  EXPECT_EQ(open(file).code(), ErrorCode::kTooFewReplicas);
+  EXPECT_EQ(servers_.client.ask(failed).code(), ErrorCode::kTooFewReplicas);
+  ASSERT_TRUE(servers_.client.mutate(UnlinkOp{.parent = kRootInode, .name = "f", .holders = {}}));
+  EXPECT_EQ(open(file).code(), ErrorCode::kOldVersion);
+  EXPECT_EQ(servers_.client.ask(failed).code(), ErrorCode::kOldVersion);
+}
+
 TEST_F(RaisesTest, WithTooFewServersNobodyWrites) {
   const SimServers::File file = servers_.write("f");
   for (uint64_t id = 1; id <= 4; ++id)
