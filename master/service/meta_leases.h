@@ -26,7 +26,6 @@ class MetaLeases {
   Lease share(SessionId session, const Attributes& attributes, LeaseTable::Mark mark, bool may_hold);
   // Replaces the session's new lease by an exclusive one, if no other session uses the inode.
   Lease take_exclusive(SessionId session, InodeId inode, Lease lease);
-  bool is_holder(SessionId session, InodeId inode) const { return leases_.exclusive_holder(inode) == session; }
   // The file's writer died ahead of its commits: its data must be recovered before these attributes can be relied on.
   bool is_behind(const Attributes& attributes) const;
   // Call this before answering a commit that the exports refuse. If the session is ahead of its commits, recovers the

@@ -98,8 +98,7 @@ void MetaService::add(MethodTable& methods, Function answer) {
                     .connection = rpc.connection,
                     .deadline = rpc.deadline};
       access.is_for_write_lease = std::same_as<Request, WriteLeaseRequest>;
-      access.is_change = access.is_for_write_lease || std::same_as<Request, MutateRequest>;
-      if (access.client || access.is_change) access.wants = wants_of(*request);
+      if (access.client) access.wants = wants_of(*request);
       if (access.client) access.refusal_cause = refusal_cause(ClientRights::access_of(*access.client), *request);
       if constexpr (std::same_as<Request, MutateRequest>) access.committed = committed_by(request->op);
       return if_allowed(std::move(access), run());
@@ -247,6 +246,7 @@ Task<Result<RpcMessage>> MetaService::if_allowed(Access access, Task<Result<RpcM
   // Rights to some files depend on what the session holds, so wait until it has reported that to this leader.
   if (access.client) able = co_await sessions_.wait_said(access.session, access.deadline);
   if (access.client && able) able = co_await rights_.allow(access.client, access.session, access.wants);
+  if (access.client != rights_.restricted(*access.connection)) co_return exports_have_changed();
   Result<RpcMessage> reply;
   if (able) {
     reply = co_await std::move(answer);
@@ -260,11 +260,9 @@ Task<Result<RpcMessage>> MetaService::if_allowed(Access access, Task<Result<RpcM
   // The answer, and its lease, may exceed the client's new rights. A move may have taken the file to another export.
   const bool may_have_moved = access.client && access.is_for_write_lease && moves != moves_.finished();
   if (!may_have_moved && access.client == rights_.restricted(*access.connection)) co_return reply;
-  // A later answer would pass an exclusive lease on, without a check of the right to write.
-  std::vector<Recalls::Holding> granted{{.session = access.session, .inodes = {}}};
-  for (const Want& want : access.wants) {
-    if (access.is_change && leases_.is_holder(access.session, want.inode)) granted.front().inodes.push_back(want.inode);
-  }
+  // The request may have got exclusive leases, also of a file that it has created. A later answer would pass them on,
+  // without a check of the right to write.
+  std::vector<Recalls::Holding> granted{{access.session, table_.exclusive_inodes_of(access.session)}};
   co_await recalls_.take_back(std::move(granted), core_.world().clock().now());
   co_return exports_have_changed();
 }

@@ -46,7 +46,6 @@ class MetaService {
     std::vector<Want> wants;
     std::string refusal_cause;
     InodeId committed = {};  // the file, if the request is a commit
-    bool is_change = false;  // the request can get exclusive leases of its `wants`
     bool is_for_write_lease = false;
   };
 
