@@ -477,6 +477,26 @@ Task<Result<void>> Chunks::recover_range(SessionId writer, InodeId inode, uint64
   co_return Result<void>();
 }
 
+Task<Result<void>> Chunks::recover_end(Attributes file, std::function<bool()> is_left) {
+  if (file.size == 0) co_return Result<void>();
+  auto ask = [inode = file.inode, last = (file.size - 1) / kChunkSizeBytes](Machine& machine, ReadMode mode) {
+    return machine.layout(inode, last, 1, mode);
+  };
+  const Result<std::vector<FileChunk>> layout = co_await parts_->room.core.read(ask);
+  if (!layout) co_return layout.error();
+  if (layout->empty()) co_return Result<void>();
+  const ChunkRecord& last = layout->front().chunk;
+  // The chunks of dead writers belong to Recovery.
+  if (last.state == ChunkState::kSealed || !parts_->room.core.machine().session(last.session)) co_return Result<void>();
+  if (!last.pending && !last.redundancy().is_readable())
+    co_return Error(ErrorCode::kIo, "the last chunk of inode " + to_string(file.inode) + " has no intact copy");
+  co_await wait_for_servers();
+  const ChunkLock lock = co_await parts_->room.lock(layout->front().id);
+  if (!is_left()) co_return Error(ErrorCode::kBusy, "a mount may be writing it");
+  Result<void> recovered = co_await parts_->raises.recover_locked(layout->front().id);
+  co_return recovered;
+}
+
 void Chunks::released(SessionId session, const std::vector<ReleasedChunk>& chunks) {
   parts_->handovers.released(session, chunks);
 }

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -61,6 +62,9 @@ class Chunks {
   // Seals the open chunks of the file in [first, first + count), except those of `writer`. The caller makes sure that
   // no other session writes them meanwhile.
   Task<Result<void>> recover_range(SessionId writer, InodeId inode, uint64_t first, uint32_t count, TimePoint deadline);
+  // Seals the chunk with the file's last byte, if a live session has it open. kBusy unless `is_left` still holds once
+  // that chunk is locked. kIo if it is lost.
+  Task<Result<void>> recover_end(Attributes file, std::function<bool()> is_left);
   // Rule 5: replicas of the writer have failed. If none is named, a write was refused as outdated, and the writer asks
   // for the current state. kStale if the chunk no longer belongs to this session. If the replicas are full, the errors
   // are those of place().

@@ -17,6 +17,10 @@ Error withheld_from(const LeaseTable& leases, SessionId session) {
     return {ErrorCode::kOverload, "this mount was silent, and still has recalls to answer"};
   return {ErrorCode::kOverload, "the exports of this mount are changing"};
 }
+
+Error end_is_unknown(InodeId inode, const Error& cause) {
+  return {ErrorCode::kOverload, "the end of inode " + to_string(inode) + " must be recovered: " + cause.message()};
+}
 }  // namespace
 
 MetaLeases::MetaLeases(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, CloneFiller& clones,
@@ -48,10 +52,35 @@ bool MetaLeases::is_behind(const Attributes& attributes) const {
   return attributes.writer_ahead && !leases_.exclusive_holder(attributes.inode);
 }
 
-Task<void> MetaLeases::keep_synced_data(SessionId session, InodeId inode, TimePoint deadline) {
+Task<void> MetaLeases::keep_synced_data(SessionId session, InodeId inode) {
   const Result<Attributes> file = co_await attributes_of(inode);
-  if (!file || !file->writer_ahead || file->size == 0 || leases_.exclusive_holder(inode) != session) co_return;
-  (void)co_await chunks_.recover_range(SessionId(), inode, (file->size - 1) / kChunkSizeBytes, 1, deadline);
+  const auto is_writer = [this, session, inode] { return leases_.exclusive_holder(inode) == session; };
+  if (file && file->writer_ahead && is_writer()) (void)co_await chunks_.recover_end(*file, is_writer);
+}
+
+// A session may write pages of a mapping while its whole lease is being recalled.
+bool MetaLeases::has_writer(InodeId inode) const {
+  return std::ranges::any_of(leases_.holders(inode), [&](const LeaseTable::Holder& holder) {
+    return holder.exclusive || leases_.asked_for_all(holder.session, inode);
+  });
+}
+
+// A live session has left a file behind if its last commit was refused. Recovery only handles dead sessions.
+Task<Result<void>> MetaLeases::recover_left_end(InodeId inode) {
+  Result<Attributes> file = core_.machine().get_attributes(inode, ReadMode::kMemoryOnly);
+  if (!file) file = co_await attributes_of(inode);
+  if (!file || !is_behind(*file)) co_return Result<void>();
+  Result<void> recovered = co_await chunks_.recover_end(*file, [this, inode] { return !has_writer(inode); });
+  co_return recovered;
+}
+
+// In this order, because the writer may die meanwhile.
+Task<Result<void>> MetaLeases::wait_recovered(InodeId inode, TimePoint deadline) {
+  Result<void> recovered = co_await recover_left_end(inode);
+  if (!recovered)
+    co_return recovered.failed_with(ErrorCode::kIo) ? recovered : end_is_unknown(inode, recovered.error());
+  recovered = co_await chunks_.wait_recovered(inode, deadline);
+  co_return recovered;
 }
 
 Lease MetaLeases::take_exclusive(SessionId session, InodeId inode, Lease lease) {
@@ -129,6 +158,11 @@ Task<Result<void>> MetaLeases::check_end_known(InodeId inode, TimePoint deadline
 }
 
 Task<Result<bool>> MetaLeases::recover(InodeId inode, TimePoint deadline) {
+  const Result<void> sealed = co_await recover_left_end(inode);
+  for (const ErrorCode lasting : {ErrorCode::kTooFewReplicas, ErrorCode::kIo, ErrorCode::kBusy}) {
+    if (sealed.failed_with(lasting)) co_return false;
+  }
+  if (!sealed) co_return end_is_unknown(inode, sealed.error());
   for (;;) {
     TimePoint until = std::min(deadline, core_.world().clock().now() + kRecoveryWait);
     Result<void> waited = co_await chunks_.wait_recovered(inode, until);
@@ -196,7 +230,7 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
   do {
     Result<void> waited = co_await recalls_.wait_no_others(change.id(), inode, deadline);
     // A recovery changes the size without a recall, so it must end first. The holder may have died only now.
-    if (waited && !turn) waited = co_await chunks_.wait_recovered(inode, deadline);
+    if (waited && !turn) waited = co_await wait_recovered(inode, deadline);
     if (!waited) co_return waited.error();
     answered = co_await recalls_.wait_own(session, inode, deadline);
     if (!answered) co_return answered.error();

@@ -26,11 +26,14 @@ class MetaLeases {
   Lease share(SessionId session, const Attributes& attributes, LeaseTable::Mark mark, bool may_hold);
   // Replaces the session's new lease by an exclusive one, if no other session uses the inode.
   Lease take_exclusive(SessionId session, InodeId inode, Lease lease);
-  // The file's writer died ahead of its commits: its data must be recovered before these attributes can be relied on.
+  // The file's last writer was ahead of its commits, and has lost its lease. Its data must be recovered before these
+  // attributes can be relied on.
   bool is_behind(const Attributes& attributes) const;
-  // Call this before answering a commit that the exports refuse. If the session is ahead of its commits, recovers the
-  // end of the file: synced data must stay. If that fails, IdleChunks does it later.
-  Task<void> keep_synced_data(SessionId session, InodeId inode, TimePoint deadline);
+  // Waits until the file has all synced data of its earlier writers. Call this before any change of its content.
+  Task<Result<void>> wait_recovered(InodeId inode, TimePoint deadline);
+  // Call this before answering a commit that the exports refuse, so that snapshots get the session's synced data, too.
+  // If it fails, the next reader or writer recovers that data.
+  Task<void> keep_synced_data(SessionId session, InodeId inode);
 
   // ---- changes that other sessions have made without asking
   // False if another session may have changed the inode (names or extended attributes), and has not yet reported this.
@@ -54,8 +57,10 @@ class MetaLeases {
   Task<Result<Attributes>> attributes_of(InodeId inode);
 
  private:
-  // Waits until a dead writer's data is recovered. False if this is not possible now: all chunkservers that have the
-  // data may be down.
+  bool has_writer(InodeId inode) const;
+  Task<Result<void>> recover_left_end(InodeId inode);
+  // Like wait_recovered(), for a reader. False if this is not possible now: all chunkservers that have the data may be
+  // down.
   Task<Result<bool>> recover(InodeId inode, TimePoint deadline);
   // kIo if the file ends in a chunk that is lost since a dump, and that can return with more synced data. No session
   // may get a lease then: it would keep the old size, and its next append would overwrite that data.

@@ -200,7 +200,7 @@ Task<Result<void>> MetaMutations::wait_for_others(const MutateRequest& request, 
   Result<void> able = co_await kept_.recalls.ask_all(change, deadline, std::move(shorten));
   for (const ChangedInode& changed : what.inodes) {
     if (able && changed.recall == RecallKind::kExclusive)
-      able = co_await chunks_.wait_recovered(changed.inode, limit());
+      able = co_await leases_.wait_recovered(changed.inode, limit());
     if (able && changed.recall == RecallKind::kReader)
       able = co_await kept_.recalls.wait_written(changed.inode, session, limit());
   }

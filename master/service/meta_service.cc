@@ -255,7 +255,7 @@ Task<Result<RpcMessage>> MetaService::if_allowed(Access access, Task<Result<RpcM
     reply = able.error();
     const ErrorCode code = able.code();
     if (access.committed && (code == ErrorCode::kReadOnly || code == ErrorCode::kAccess || code == ErrorCode::kStale))
-      co_await leases_.keep_synced_data(access.session, access.committed, access.deadline);
+      co_await leases_.keep_synced_data(access.session, access.committed);
   }
   // The answer, and its lease, may exceed the client's new rights. A move may have taken the file to another export.
   const bool may_have_moved = access.client && access.is_for_write_lease && moves != moves_.finished();
@@ -332,7 +332,7 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
   }
   ticket->reset();
   for (const auto& [entry, reason] : refused) {
-    if (reply && committed[entry]) co_await leases_.keep_synced_data(session, committed[entry], rpc.deadline);
+    if (reply && committed[entry]) co_await leases_.keep_synced_data(session, committed[entry]);
   }
   if (reply && !are_same_exports(exports.get(), core_.machine().exports().get()))
     moves_.add_all_sessions(*moved, *reply);

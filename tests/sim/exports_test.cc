@@ -398,29 +398,74 @@ TEST_F(Exports, TwoRemovalsAtTheSameTimeLoseNoData) {
   EXPECT_TRUE(cluster.run<Result<void>>(1, [&](FS& fs) { return fs.fsync(mine, false); }).value());
 }
 
-// Found by `cairn_sim --trees --rules`. Only the replicas knew the size after the second fsync.
-TEST_F(Exports, SyncedDataStaysIfItsWriterMissesTheTimeToWriteBack) {
-  SimCluster cluster(71, {.mounts = 2, .client = {.names_local = true}});
-  ASSERT_TRUE(cluster.start());
-  auto tree = std::make_shared<Tree>();
-  ASSERT_TRUE(cluster.run<Result<void>>(0, [&](FileSystem&) { return make_tree(cluster.mount_node(0), tree); }));
-  const auto open = [&](FS& fs) { return fs.open(tree->my_file, {.write = true}); };
-  const FS::HandleId handle = cluster.run<Result<FS::Opened>>(1, open).value()->handle;
-  for (const uint64_t offset : {0, 1}) {
-    const auto write_byte = [&](FS& fs) { return fs.write(handle, offset, Buffer::copy_of(std::string("x"))); };
-    ASSERT_TRUE(cluster.run<Result<void>>(1, write_byte).value());
-    ASSERT_TRUE(cluster.run<Result<void>>(1, [&](FS& fs) { return fs.fsync(handle, false); }).value());
+// Only the replicas know the size after the second fsync. The exports refuse the commit that would report it.
+struct RefusedWriter {
+  SimCluster cluster{71, {.mounts = 2, .client = {.names_local = true}}};
+  std::shared_ptr<Tree> tree = std::make_shared<Tree>();
+
+  void sync_two_bytes() {
+    ASSERT_TRUE(cluster.start());
+    ASSERT_TRUE(cluster.run<Result<void>>(0, [&](FileSystem&) { return make_tree(cluster.mount_node(0), tree); }));
+    const auto open = [&](FileSystem& fs) { return fs.open(tree->my_file, {.write = true}); };
+    const FileSystem::HandleId handle = cluster.run<Result<FileSystem::Opened>>(1, open).value()->handle;
+    for (const uint64_t offset : {0, 1}) {
+      const auto write = [&](FileSystem& fs) { return fs.write(handle, offset, Buffer::copy_of(std::string("x"))); };
+      ASSERT_TRUE(cluster.run<Result<void>>(1, write).value());
+      ASSERT_TRUE(cluster.run<Result<void>>(1, [&](FileSystem& fs) { return fs.fsync(handle, false); }).value());
+    }
   }
-  cluster.mount_node(1).pause();
-  const SetExportRequest request{.rule = {.path = "/", .client = "*", .read_only = true}};
-  const auto restrict = [&](FS&) { return ask_server(cluster.mount_node(0), *parse_address("master:9400"), request); };
-  (void)cluster.run<Result<SetExportReply>>(0, restrict, 100ms);
-  cluster.simulator().run_for(5500ms);
-  cluster.mount_node(1).resume();
-  cluster.simulator().run_for(1s);
-  const auto found = cluster.run<Result<Entry>>(0, [&](FS& fs) { return fs.lookup(tree->mine, "file"); }).value();
-  ASSERT_TRUE(found);
-  EXPECT_EQ(found->attributes.size, 2u);
+
+  void set_read_only(bool is_read_only, Duration time) {
+    const SetExportRequest request{.rule = {.path = "/", .client = "*", .read_only = is_read_only}};
+    const Address master = *parse_address("master:9400");
+    const auto ask = [&](FileSystem&) { return ask_server(cluster.mount_node(0), master, request); };
+    (void)cluster.run<Result<SetExportReply>>(0, ask, 100ms);
+    cluster.simulator().run_for(time);
+  }
+
+  void miss_the_write_back(bool are_servers_down) {
+    cluster.mount_node(1).pause();
+    set_read_only(true, 5500ms);
+    for (size_t i = 0; i < cluster.servers() && are_servers_down; ++i)
+      cluster.server(i).crash(Crash::kProcess);
+    cluster.mount_node(1).resume();
+    cluster.simulator().run_for(1s);
+    if (!are_servers_down) return;
+    for (size_t i = 0; i < cluster.servers(); ++i)
+      cluster.start_server(i);
+    cluster.simulator().run_for(3s);
+  }
+
+  uint64_t size() {
+    const auto look = [&](FileSystem& fs) { return fs.lookup(tree->mine, "file"); };
+    const Result<Entry> found = cluster.run<Result<Entry>>(0, look).value();
+    return found ? found->attributes.size : 0;
+  }
+};
+
+// Found by `cairn_sim --trees --rules`.
+TEST_F(Exports, SyncedDataStaysIfItsWriterMissesTheTimeToWriteBack) {
+  for (const bool are_servers_down : {false, true}) {
+    RefusedWriter writer;
+    ASSERT_NO_FATAL_FAILURE(writer.sync_two_bytes());
+    writer.miss_the_write_back(are_servers_down);
+    EXPECT_EQ(writer.size(), 2u) << are_servers_down;
+  }
+}
+
+TEST_F(Exports, ATruncationKeepsTheSyncedDataOfARefusedWriter) {
+  RefusedWriter writer;
+  ASSERT_NO_FATAL_FAILURE(writer.sync_two_bytes());
+  writer.miss_the_write_back(true);
+  writer.set_read_only(false, 1s);
+  const InodeId file = writer.tree->my_file;
+  const auto extend = [&](FS& fs) { return fs.set_attributes(file, {.size = 3}); };
+  ASSERT_TRUE(writer.cluster.run<Result<AttributesView>>(0, extend).value());
+  const auto open = [&](FS& fs) { return fs.open(file, {}); };
+  const FS::HandleId handle = writer.cluster.run<Result<FS::Opened>>(0, open).value()->handle;
+  const auto data = writer.cluster.run<Result<Payload>>(0, [&](FS& fs) { return fs.read(handle, 0, 3); }).value();
+  ASSERT_TRUE(data);
+  EXPECT_EQ(flatten(*data).view(), std::string("xx") + char(0));
 }
 
 TEST_F(Exports, AListingFindsAnExportAfterAPageOfHiddenNames) {
