@@ -10,6 +10,7 @@ cairn_library(master_service
     disk_warnings.cc
     expired_mounts.cc
     export_control.cc
+    export_gate.cc
     export_moves.cc
     export_service.cc
     finalizer.cc

@@ -1,12 +1,10 @@
 #include "master/service/meta_service.h"
 
 #include <algorithm>
-#include <concepts>
 #include <utility>
 
 #include "common/base/units.h"
 #include "common/namespace/snapshot_inodes.h"
-#include "master/access/refusal_cause.h"
 #include "master/claims/claim_list.h"
 #include "master/core/command_limits.h"
 #include "master/namespace/trees/subtrees.h"
@@ -44,6 +42,7 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       exports_(core, kept, sessions),
       moves_(core, kept, sessions),
       leases_(core, kept, sessions, chunks, trees.clones(), objects_, claims_),
+      gate_(core, kept, sessions, rights, moves_, leases_),
       locks_(core, kept, sessions),
       decisions_(core, kept.leases, sessions, chunks, inodes_max),
       mutations_(core, kept, sessions, chunks, trees, removals_, objects_, leases_, decisions_),
@@ -55,15 +54,6 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
   recalls_.on_released([this](SessionId session, const auto& chunks) { chunks_.released(session, chunks); });
   recalls_.set_kept_waiting([this](SessionId session) { return chunks_.keeps_waiting(session); });
   recalls_.set_in_outage([this](SessionId session) { return chunks_.lacks_servers_for(session); });
-}
-
-static InodeId committed_by(const MetaOp& op) {
-  const auto* commit = std::get_if<CommitOp>(&op);
-  return commit ? commit->inode : InodeId();
-}
-
-static Error exports_have_changed() {
-  return {ErrorCode::kOverload, "the exports changed during the request"};
 }
 
 template <class Request, class Function>
@@ -93,15 +83,8 @@ void MetaService::add(MethodTable& methods, Function answer) {
       }
     };
     if constexpr (requires { wants_of(*request); }) {
-      Access access{.client = rights_.restricted(*rpc.connection),
-                    .session = request->session,
-                    .connection = rpc.connection,
-                    .deadline = rpc.deadline};
-      access.is_for_write_lease = std::same_as<Request, WriteLeaseRequest>;
-      if (access.client) access.wants = wants_of(*request);
-      if (access.client) access.refusal_cause = refusal_cause(ClientRights::access_of(*access.client), *request);
-      if constexpr (std::same_as<Request, MutateRequest>) access.committed = committed_by(request->op);
-      return if_allowed(std::move(access), run());
+      ExportGate::Access access = gate_.access_for(*request, rpc);
+      return gate_.if_allowed(std::move(access), run());
     } else {
       return run();
     }
@@ -184,7 +167,7 @@ Task<Result<OpenSessionReply>> MetaService::open_session(OpenSessionRequest requ
 Task<Result<RenewSessionReply>> MetaService::renew_session(RenewSessionRequest request, RpcRequest rpc) {
   const ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
   Result<void> able;
-  if (client) able = co_await keep_visible(client, request);
+  if (client) able = co_await gate_.keep_visible(client, request);
   if (!able) co_return able.error();
   const SessionId session = request.session;
   co_await moves_.settle(session);
@@ -198,26 +181,6 @@ Task<Result<RenewSessionReply>> MetaService::renew_session(RenewSessionRequest r
 
 Task<Result<ReportActivityReply>> MetaService::report_activity(ReportActivityRequest request, RpcRequest /*rpc*/) {
   co_return ReportActivityReply{.watched = sessions_.activity().report(request.session, request.activity)};
-}
-
-// Removes the inodes that the client may not see from the session's report of what it holds. Only matters until the
-// session has reported to this leader.
-Task<Result<void>> MetaService::keep_visible(ClientRights::ClientRef client, RenewSessionRequest& request) {
-  std::vector<InodeId> inodes = request.open_inodes;
-  for (const HeldLease& lease : request.leases)
-    inodes.push_back(lease.inode);
-  if (inodes.empty() || sessions_.has_said(request.session)) co_return Result<void>();
-  Result<std::set<InodeId>> seen = co_await rights_.visible(client, request.session, std::move(inodes), true);
-  if (!seen) co_return seen.error();
-  // Otherwise the mount would go on using these leases, and could report them to the next leader.
-  Recalls::Holding ignored{.session = request.session, .inodes = {}};
-  for (const HeldLease& lease : request.leases) {
-    if (!seen->contains(lease.inode)) ignored.inodes.push_back(lease.inode);
-  }
-  if (!ignored.inodes.empty()) recalls_.take_back_ignored(std::move(ignored));
-  std::erase_if(request.open_inodes, [&](InodeId inode) { return !seen->contains(inode); });
-  std::erase_if(request.leases, [&](const HeldLease& lease) { return !seen->contains(lease.inode); });
-  co_return Result<void>();
 }
 
 Task<Result<EmptyReply>> MetaService::close_session(CloseSessionRequest request, RpcRequest rpc) {
@@ -238,33 +201,6 @@ Result<void> MetaService::arrived(SessionId session, const RpcRequest& rpc) {
 Result<void> MetaService::ready(SessionId session, const RpcRequest& rpc) {
   Result<void> in_order = arrived(session, rpc);
   return in_order ? sessions_.check(session) : in_order;
-}
-
-Task<Result<RpcMessage>> MetaService::if_allowed(Access access, Task<Result<RpcMessage>> answer) {
-  const uint64_t moves = moves_.finished();
-  Result<void> able;
-  // Rights to some files depend on what the session holds, so wait until it has reported that to this leader.
-  if (access.client) able = co_await sessions_.wait_said(access.session, access.deadline);
-  if (access.client && able) able = co_await rights_.allow(access.client, access.session, access.wants);
-  if (access.client != rights_.restricted(*access.connection)) co_return exports_have_changed();
-  Result<RpcMessage> reply;
-  if (able) {
-    reply = co_await std::move(answer);
-    if (!reply) reply = with_refusal_cause(reply.error(), access.refusal_cause);
-  } else {
-    reply = able.error();
-    const ErrorCode code = able.code();
-    if (access.committed && (code == ErrorCode::kReadOnly || code == ErrorCode::kAccess || code == ErrorCode::kStale))
-      co_await leases_.keep_synced_data(access.session, access.committed);
-  }
-  // The answer, and its lease, may exceed the client's new rights. A move may have taken the file to another export.
-  const bool may_have_moved = access.client && access.is_for_write_lease && moves != moves_.finished();
-  if (!may_have_moved && access.client == rights_.restricted(*access.connection)) co_return reply;
-  // The request may have got exclusive leases, also of a file that it has created. A later answer would pass them on,
-  // without a check of the right to write.
-  std::vector<Recalls::Holding> granted{{access.session, table_.exclusive_inodes_of(access.session)}};
-  co_await recalls_.take_back(std::move(granted), core_.world().clock().now());
-  co_return exports_have_changed();
 }
 
 // ---------------------------------------------------------------- changes

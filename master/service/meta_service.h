@@ -16,6 +16,7 @@
 #include "master/events/events.h"
 #include "master/service/change_service.h"
 #include "master/service/export_control.h"
+#include "master/service/export_gate.h"
 #include "master/service/export_moves.h"
 #include "master/service/journals.h"
 #include "master/service/meta_decisions.h"
@@ -37,18 +38,6 @@ class MetaService {
   void add_handlers(MethodTable& methods);
 
  private:
-  // Who sent a request, and which rights it needs.
-  struct Access {
-    ClientRights::ClientRef client;  // null: the client has no restrictions
-    SessionId session;
-    std::shared_ptr<RpcConnection> connection;
-    TimePoint deadline;
-    std::vector<Want> wants;
-    std::string refusal_cause;
-    InodeId committed = {};  // the file, if the request is a commit
-    bool is_for_write_lease = false;
-  };
-
   // Adds a handler for requests within a session. Before it is called, this is verified: the session exists and belongs
   // to the client, and the client's exports permit the request.
   template <class Request, class Function>
@@ -62,8 +51,6 @@ class MetaService {
   // Like run_handler(), for replies with a lease. They wait until the session's footprint is in the log.
   template <class Request, class Function>
   Task<Result<RpcMessage>> run_granting(Function answer, Request request, RpcRequest rpc);
-  // Starts `answer` only if the client's exports permit the request.
-  Task<Result<RpcMessage>> if_allowed(Access access, Task<Result<RpcMessage>> answer);
 
   Task<Result<OpenSessionReply>> open_session(OpenSessionRequest request, RpcRequest rpc);
   Task<Result<RenewSessionReply>> renew_session(RenewSessionRequest request, RpcRequest rpc);
@@ -112,7 +99,6 @@ class MetaService {
   Result<void> arrived(SessionId session, const RpcRequest& rpc);
   // The same, and the session exists.
   Result<void> ready(SessionId session, const RpcRequest& rpc);
-  Task<Result<void>> keep_visible(ClientRights::ClientRef client, RenewSessionRequest& request);
   // If the session's last close of the file is under way, waits until it is done.
   Task<Result<void>> wait_closed(SessionId session, InodeId inode, TimePoint deadline);
   Task<Result<void>> release_orphans(CloseInodes command);
@@ -135,6 +121,7 @@ class MetaService {
   ExportControl exports_;
   ExportMoves moves_;
   MetaLeases leases_;
+  ExportGate gate_;
   MetaLocks locks_;
   MetaDecisions decisions_;
   MetaMutations mutations_;
