@@ -22,6 +22,7 @@ cairn_library(master_service
     meta_leases.cc
     meta_locks.cc
     meta_mutations.cc
+    meta_open_files.cc
     meta_repairs.cc
     meta_service.cc
     mirror_answers.cc

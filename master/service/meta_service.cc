@@ -1,16 +1,15 @@
 #include "master/service/meta_service.h"
 
 #include <algorithm>
+#include <map>
+#include <set>
 #include <utility>
 
 #include "common/base/units.h"
-#include "common/namespace/snapshot_inodes.h"
 #include "master/claims/claim_list.h"
-#include "master/core/command_limits.h"
 #include "master/namespace/trees/subtrees.h"
 #include "master/namespace/trees/tree_reads.h"
 #include "master/rates/rate_limits.h"
-#include "master/service/closed_orphans.h"
 #include "master/service/mirror_answers.h"
 #include "master/service/only_chunks.h"
 #include "master/service/refresh.h"
@@ -28,7 +27,6 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       rights_(rights),
       events_(events),
       table_(kept.leases),
-      open_files_(kept.open_files),
       footprints_(kept.footprints),
       turns_(kept.turns),
       recalls_(kept.recalls),
@@ -36,20 +34,20 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       sessions_(sessions),
       chunks_(chunks),
       trees_(trees),
-      removals_(core.world(), open_files_),
+      removals_(core.world(), kept.open_files),
       objects_(core),
       claims_(core, kept, sessions),
       exports_(core, kept, sessions),
       moves_(core, kept, sessions),
       leases_(core, kept, sessions, chunks, trees.clones(), objects_, claims_),
       gate_(core, kept, sessions, rights, moves_, leases_),
+      files_(core, kept.open_files, sessions, removals_, leases_),
       locks_(core, kept, sessions),
       decisions_(core, kept.leases, sessions, chunks, inodes_max),
       mutations_(core, kept, sessions, chunks, trees, removals_, objects_, leases_, decisions_),
       journals_(core, kept, sessions, chunks, removals_),
       repairs_(core, kept, objects_),
-      changes_(core, sessions, rights, change_lists_bytes),
-      closed_(core.world().executor()) {
+      changes_(core, sessions, rights, change_lists_bytes) {
   sessions_.on_stalled([this] { chunks_.excuse_silence(); });
   recalls_.on_released([this](SessionId session, const auto& chunks) { chunks_.released(session, chunks); });
   recalls_.set_kept_waiting([this](SessionId session) { return chunks_.keeps_waiting(session); });
@@ -105,7 +103,7 @@ void MetaService::add_handlers(MethodTable& methods) {
   add<CancelWaitRequest>(methods, [this](auto request, auto) { return locks_.cancel(request); });
   add(methods, &MetaService::lookup);
   add(methods, &MetaService::get_attributes);
-  add(methods, &MetaService::open);
+  add<OpenRequest>(methods, [this](auto request, auto rpc) { return files_.open(request, rpc.deadline); });
   add(methods, &MetaService::close);
   add(methods, &MetaService::refresh);
   add(methods, &MetaService::read_directory);
@@ -476,56 +474,7 @@ Task<Result<AccountsReply>> MetaService::accounts(AccountsRequest request, RpcRe
   co_return reply;
 }
 
-// ---------------------------------------------------------------- open files
-
-namespace {
-Error removed_meanwhile(InodeId inode) {
-  return Error(ErrorCode::kStale, "inode " + to_string(inode) + " has been removed");
-}
-}  // namespace
-
-Task<Result<AttributesReply>> MetaService::open(OpenRequest request, RpcRequest rpc) {
-  if (request.write && in_snapshot(request.inode)) co_return Error(ErrorCode::kReadOnly, "snapshots are read-only");
-  // An operation that removes the last name relies on the list of sessions that have the file open. Do not change the
-  // list until the operation is done.
-  Result<void> removed = co_await removals_.wait_over(request.inode, rpc.deadline);
-  if (!removed) co_return removed.error();
-  // A new leader learns what is open when the sessions report it.
-  const bool was_open = open_files_.has(request.session, request.inode) || !sessions_.has_said(request.session);
-  open_files_.open(request.session, request.inode);
-  // Otherwise this session could still be among the holders below, and be removed from them just afterwards.
-  Result<void> closed = co_await wait_closed(request.session, request.inode, rpc.deadline);
-  if (!closed) co_return closed.error();
-  // A mount reports an open file while it handles a recall. After a lapse, another mount may be writing the file.
-  Result<MetaLeases::Seen> seen = MetaLeases::Seen();
-  if (request.is_open) {
-    const Result<Attributes> stored = co_await leases_.attributes_of(request.inode);
-    seen = stored ? Result<MetaLeases::Seen>(MetaLeases::Seen{.attributes = *stored, .mark = {}}) : stored.error();
-  } else {
-    seen = co_await leases_.written_attributes(request.session, request.inode, rpc.deadline);
-  }
-  // After an error, the file still counts as open until the client closes it: the client may have sent the request
-  // again, and both share one entry in the list.
-  if (!seen) co_return seen.error();
-  if (seen->attributes.nlink == 0) {
-    // The last name was removed while this request was on its way. The file only exists for sessions that had it open
-    // then. The removal may have counted this request, but the mount that wrote the file may have dropped its data.
-    if (!was_open) co_return removed_meanwhile(request.inode);
-    auto ask = [inode = request.inode](Machine& machine, ReadMode mode) { return machine.orphan_holders(inode, mode); };
-    Result<std::vector<SessionId>> holders = co_await core_.read(ask);
-    if (!holders) co_return holders.error();
-    if (std::ranges::find(*holders, request.session) == holders->end()) co_return removed_meanwhile(request.inode);
-  }
-  co_return AttributesReply{.attributes = seen->attributes, .lease = leases_.share(request.session, *seen)};
-}
-
-Task<Result<void>> MetaService::wait_closed(SessionId session, InodeId inode, TimePoint deadline) {
-  while (closing_.contains({session, inode})) {
-    Result<void> waited = co_await closed_.wait_until(core_.world().clock(), deadline);
-    if (!waited) co_return Error(ErrorCode::kTimeout, "inode " + to_string(inode) + " is still being closed");
-  }
-  co_return Result<void>();
-}
+// ---------------------------------------------------------------- closing and writing
 
 Task<Result<EmptyReply>> MetaService::close(CloseRequest request, RpcRequest rpc) {
   // What the session has open is known once it has reported to this leader.
@@ -533,44 +482,9 @@ Task<Result<EmptyReply>> MetaService::close(CloseRequest request, RpcRequest rpc
   if (!reclaimed) co_return reclaimed.error();
   Result<void> able = ready(request.session, rpc);
   if (!able) co_return able.error();
-  // Do this before waiting: a file that is opened again in the meantime must count as open.
-  for (InodeId inode : request.inodes)
-    open_files_.close(request.session, inode);
-  for (InodeId inode : request.inodes) {
-    // An operation that removes the last name may already have read the list of sessions.
-    Result<void> removed = co_await removals_.wait_over(inode, rpc.deadline);
-    if (!removed) co_return removed.error();
-  }
-  Result<std::vector<InodeId>> found = co_await find_closed_orphans(core_, request);
-  if (!found) co_return found.error();
-  std::vector<InodeId> orphans = std::move(*found);
-  while (!orphans.empty()) {
-    auto rest = orphans.begin() + static_cast<ptrdiff_t>(std::min(orphans.size(), kInodesInCommandMax));
-    CloseInodes some{.session = request.session, .inodes = {orphans.begin(), rest}};
-    orphans.erase(orphans.begin(), rest);
-    Result<void> released = co_await release_orphans(std::move(some));
-    if (!released) co_return released.error();
-  }
-  co_return EmptyReply{};
+  Result<EmptyReply> reply = co_await files_.close(std::move(request), rpc.deadline);
+  co_return reply;
 }
-
-// Only those that have not been opened again in the meantime.
-Task<Result<void>> MetaService::release_orphans(CloseInodes command) {
-  SessionId session = command.session;
-  std::erase_if(command.inodes, [&](InodeId inode) { return open_files_.has(session, inode); });
-  if (command.inodes.empty()) co_return Result<void>();
-  std::vector<InodeId> inodes = command.inodes;
-  for (InodeId inode : inodes)
-    closing_.emplace(session, inode);
-  Result<ReplyBody> released = co_await core_.propose(std::move(command), true);
-  for (InodeId inode : inodes)
-    closing_.erase(closing_.find({session, inode}));
-  closed_.notify_all();
-  if (!released) co_return released.error();
-  co_return Result<void>();
-}
-
-// ---------------------------------------------------------------- writing
 
 Task<Result<OpenChunkReply>> MetaService::open_chunk(OpenChunkRequest request, RpcRequest rpc) {
   // Its report shows whether the session may still write.

@@ -4,11 +4,7 @@
 // Loop thread only. Lives for one term.
 #pragma once
 
-#include <map>
-#include <set>
-
 #include "common/rpc/rpc_typed.h"
-#include "common/runtime/sync.h"
 #include "master/access/client_rights.h"
 #include "master/chunks/chunks.h"
 #include "master/core/core.h"
@@ -23,6 +19,7 @@
 #include "master/service/meta_leases.h"
 #include "master/service/meta_locks.h"
 #include "master/service/meta_mutations.h"
+#include "master/service/meta_open_files.h"
 #include "master/service/meta_repairs.h"
 #include "master/service/object_locks.h"
 #include "master/sessions/removals.h"
@@ -74,7 +71,6 @@ class MetaService {
 
   Task<Result<EntryReply>> lookup(LookupRequest request, RpcRequest rpc);
   Task<Result<AttributesReply>> get_attributes(GetAttributesRequest request, RpcRequest rpc);
-  Task<Result<AttributesReply>> open(OpenRequest request, RpcRequest rpc);
   Task<Result<EmptyReply>> close(CloseRequest request, RpcRequest rpc);
   Task<Result<RefreshReply>> refresh(RefreshRequest request, RpcRequest rpc);
   Task<Result<ReadDirectoryReply>> read_directory(ReadDirectoryRequest request, RpcRequest rpc);
@@ -99,15 +95,11 @@ class MetaService {
   Result<void> arrived(SessionId session, const RpcRequest& rpc);
   // The same, and the session exists.
   Result<void> ready(SessionId session, const RpcRequest& rpc);
-  // If the session's last close of the file is under way, waits until it is done.
-  Task<Result<void>> wait_closed(SessionId session, InodeId inode, TimePoint deadline);
-  Task<Result<void>> release_orphans(CloseInodes command);
 
   MasterCore& core_;
   ClientRights& rights_;
   Events& events_;
   LeaseTable& table_;
-  OpenFiles& open_files_;
   Footprints& footprints_;
   NameTurns& turns_;
   Recalls& recalls_;
@@ -122,14 +114,13 @@ class MetaService {
   ExportMoves moves_;
   MetaLeases leases_;
   ExportGate gate_;
+  MetaOpenFiles files_;
   MetaLocks locks_;
   MetaDecisions decisions_;
   MetaMutations mutations_;
   Journals journals_;
   MetaRepairs repairs_;
   ChangeService changes_;
-  std::multiset<std::pair<SessionId, InodeId>> closing_;  // unlinked files that these sessions are closing
-  Condition closed_;
 };
 
 }  // namespace cairn
