@@ -1,6 +1,7 @@
 # The leases and open files that the leader knows apart from the log. Pure.
 cairn_library(master_leases
   SOURCES
+    deferred_recalls.cc
     directory_offers.cc
     directory_turns.cc
     footprint.cc

@@ -1,7 +1,6 @@
 #include "master/leases/lease_table.h"
 
 #include <algorithm>
-#include <bit>
 #include <utility>
 
 #include "common/base/check.h"
@@ -30,9 +29,7 @@ uint32_t take_unused(std::vector<T>& items, std::vector<uint32_t>& free) {
 }
 }  // namespace
 
-LeaseTable::LeaseTable(LeaseTableOptions options) : options_(options), slots_(options.slots) {
-  CHECK(std::has_single_bit(options.slots));
-}
+LeaseTable::LeaseTable(LeaseTableOptions options) : options_(options), recent_(options.slots) {}
 
 void LeaseTable::begin_term(uint64_t term) {
   CHECK(term_ == 0);
@@ -126,28 +123,6 @@ void LeaseTable::end_exclusive(Session& session, InodeId inode) {
   touch(inode, session.id);
 }
 
-// ---------------------------------------------------------------- marks
-
-size_t LeaseTable::slot_index(InodeId inode) const {
-  // Use the upper half: the hash is a product, so its lower bits depend only on the inode's lower bits.
-  return (std::hash<InodeId>()(inode) >> 32) & (slots_.size() - 1);
-}
-
-void LeaseTable::touch(InodeId inode, SessionId by) {
-  Slot& slot = slots_[slot_index(inode)];
-  if (slot.who != by) slot = {.last = slot.last, .last_other = slot.last, .who = by};
-  slot.last = ++sequence_;
-}
-
-bool LeaseTable::touched_since(InodeId inode, uint64_t at) const {
-  return slots_[slot_index(inode)].last > at;
-}
-
-bool LeaseTable::touched_by_others_since(InodeId inode, SessionId session, uint64_t at) const {
-  const Slot& slot = slots_[slot_index(inode)];
-  return (slot.who == session ? slot.last_other : slot.last) > at;
-}
-
 Lease LeaseTable::lease(bool given, bool exclusive) {
   // A refusal has a number, too, but not a new one.
   if (given) ++sequence_;
@@ -157,7 +132,7 @@ Lease LeaseTable::lease(bool given, bool exclusive) {
 // ---------------------------------------------------------------- reads
 
 Lease LeaseTable::share(SessionId session, InodeId inode, Mark mark, bool may_hold) {
-  if (!may_hold || mark.term != term_ || changing_.contains(inode) || touched_since(inode, mark.at))
+  if (!may_hold || mark.term != term_ || changing_.contains(inode) || recent_.any_since(inode, mark.at))
     return lease(false);
   return give_shared(session, inode);
 }
@@ -271,7 +246,7 @@ LeaseTable::Answered LeaseTable::answered(SessionId session, const RecallAnswer&
   if (found == known->pending.end()) return {};
   Recall recall = std::move(found->second.recall);
   ChangeId change = found->second.change;
-  if (found->second.was_deferred) --known->deferred_pending;
+  if (found->second.was_deferred) known->deferred.answered();
   known->pending.erase(found);
   if (recall.kind == RecallKind::kLocksBroken) {
     drop_if_unused(*known);
@@ -319,7 +294,7 @@ Lease LeaseTable::share_changed(ChangeId change, InodeId inode, bool may_hold) {
   bool touches = changing != changing_.end() && std::ranges::find(changing->second, change) != changing->second.end();
   if (!touches) return share(own.by, inode, {.term = term_, .at = own.began}, may_hold);
   bool only_own = std::ranges::all_of(changing->second, [&](ChangeId id) { return changes_.at(id).by == own.by; });
-  if (!may_hold || !only_own || touched_by_others_since(inode, own.by, own.began)) return lease(false);
+  if (!may_hold || !only_own || recent_.by_others_since(inode, own.by, own.began)) return lease(false);
   return give_shared(own.by, inode);
 }
 
@@ -512,13 +487,8 @@ std::optional<LeaseTable::Asked> LeaseTable::greediest() {
 
 // A lease whose attributes have changed stays in the table, so that a later change of its content is noticed.
 void LeaseTable::defer(Session& session, InodeId inode, RecallKind kind, bool owner_changes) {
-  Missed missed = owner_changes ? Missed::kOwner : Missed::kAttributes;
-  if (kind != RecallKind::kAttributes && kind != RecallKind::kReader) {
-    missed = Missed::kEverything;
-    remove_shared(session, inode);
-  }
-  Missed& noted = session.deferred[inode];
-  noted = std::max(noted, missed);
+  if (DeferredRecalls::ends_lease(kind)) remove_shared(session, inode);
+  session.deferred.add(inode, kind, owner_changes);
 }
 
 bool LeaseTable::is_awaited(const Session& session, const Pending& pending) {
@@ -558,14 +528,11 @@ InodeId LeaseTable::awaited_from(SessionId session) const {
 std::vector<LeaseTable::Asked> LeaseTable::ask_deferred(SessionId session, size_t count) {
   std::vector<Asked> asked;
   Session* known = find_session(session);
-  while (known && !known->deferred.empty() && known->deferred_pending < count) {
-    const auto [inode, missed] = *known->deferred.begin();
-    known->deferred.erase(known->deferred.begin());
-    const RecallKind kind = missed == Missed::kEverything ? RecallKind::kContent : RecallKind::kAttributes;
-    Recall& recall = add_pending(*known, 0, kind, inode);
-    recall.owner_changes = missed == Missed::kOwner;
+  if (!known) return asked;
+  while (const std::optional<Recall> next = known->deferred.send_next(count)) {
+    Recall& recall = add_pending(*known, 0, next->kind, next->inode);
+    recall.owner_changes = next->owner_changes;
     known->pending.at(recall.sequence).was_deferred = true;
-    ++known->deferred_pending;
     asked.push_back({.session = session, .recall = recall});
   }
   return asked;
@@ -573,7 +540,7 @@ std::vector<LeaseTable::Asked> LeaseTable::ask_deferred(SessionId session, size_
 
 size_t LeaseTable::deferred_of(SessionId session) const {
   const Session* known = find_session(session);
-  return known ? known->deferred.size() + known->deferred_pending : 0;
+  return known ? known->deferred.size() : 0;
 }
 
 void LeaseTable::resume(SessionId session) {

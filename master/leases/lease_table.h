@@ -28,6 +28,8 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/proto/messages.h"
+#include "master/leases/deferred_recalls.h"
+#include "master/leases/recent_changes.h"
 
 namespace cairn {
 
@@ -233,8 +235,6 @@ class LeaseTable {
     ChangeId change = 0;  // 0 if it belongs to no change
     bool was_deferred = false;
   };
-  // What a deferred recall makes the session drop. Each includes those before it. kEverything also stands for names.
-  enum class Missed : uint8_t { kAttributes, kOwner, kEverything };
   struct Session {
     SessionId id;
     uint32_t number = 0;  // index in sessions_, also used in lists_
@@ -243,8 +243,7 @@ class LeaseTable {
     std::map<uint64_t, Pending> pending;
     bool asked_to_give = false;
     bool lapsed = false;
-    std::map<InodeId, Missed> deferred;  // not pending yet
-    size_t deferred_pending = 0;
+    DeferredRecalls deferred;
 
     bool unused() const { return shared.empty() && exclusive.empty() && pending.empty() && !lapsed; }
   };
@@ -261,12 +260,6 @@ class LeaseTable {
     uint32_t number = 0;
     bool is_list = false;
   };
-  // When inodes with this hash were last changed: by `who`, the last session to do so, and by any other one before.
-  struct Slot {
-    uint64_t last = 0;
-    uint64_t last_other = 0;
-    SessionId who;
-  };
 
   Session& session_of(SessionId session);
   Session* find_session(SessionId session) const;
@@ -277,10 +270,7 @@ class LeaseTable {
   void remove_shared(Session& session, InodeId inode);
   Lease give_shared(SessionId session, InodeId inode);
   Lease give_exclusive(Session& session, InodeId inode);
-  size_t slot_index(InodeId inode) const;
-  void touch(InodeId inode, SessionId by);
-  bool touched_since(InodeId inode, uint64_t at) const;
-  bool touched_by_others_since(InodeId inode, SessionId session, uint64_t at) const;
+  void touch(InodeId inode, SessionId by) { recent_.add(inode, by, ++sequence_); }
   Lease lease(bool given, bool exclusive = false);
   void end_exclusive(Session& session, InodeId inode);
   Recall& add_pending(Session& session, ChangeId change, RecallKind kind, InodeId inode);
@@ -296,7 +286,7 @@ class LeaseTable {
   uint64_t sequence_ = 0;
   uint64_t last_change_ = 0;
   size_t shared_count_ = 0;
-  std::vector<Slot> slots_;
+  RecentChanges recent_;
   FlatMap<InodeId, Sharers> shared_;
   std::vector<std::vector<uint32_t>> lists_;
   std::vector<uint32_t> free_lists_;
