@@ -40,6 +40,7 @@ cairn_library(fuse
     ops/files.cc
     ops/locks.cc
     ops/names.cc
+    ops/outages.cc
     ops/privileges.cc
     callers/own_users.cc
     caches/page_recalls.cc

@@ -111,38 +111,6 @@ Task<void> answer_with_late_root(fuse_ops::Mount* mount, Reply reply, Task<Resul
   }
 }
 
-// An operation that has not begun can be dropped when its caller is killed.
-Task<void> when_masters_return(fuse_ops::Mount* mount, RequestId request, Task<void> operation) {
-  const bool is_back = co_await mount->file_system.wait_for_masters(request);
-  if (is_back) co_await std::move(operation);
-}
-
-// False if unknown.
-Task<bool> may_search_root(fuse_ops::Mount* mount, int thread) {
-  const std::optional<CallerInfo::Identity> who = mount->callers.identity(thread);
-  const Result<AttributesView> root = co_await mount->file_system.get_attributes(mount->inodes.root().id());
-  if (!who || !root) co_return false;
-  const Caller caller{.uid = own_users().outside(who->uid),
-                      .gid = own_groups().outside(who->gid),
-                      .pid = static_cast<uint32_t>(thread)};
-  const Result<void> allowed = co_await mount->privileges.may_open(root->attributes, kMayExecute, caller);
-  co_return allowed.has_value();
-}
-
-// `reply` belongs to the operation, and stays in its place until that begins.
-Task<void> when_permitted(fuse_ops::Mount* mount, Reply* reply, Task<void> operation) {
-  const Result<void> confirmed = co_await mount->root.confirm(reply->number());
-  bool is_permitted = confirmed.has_value();
-  // mkdir(2) and similar calls pass an ESTALE of their last LOOKUP on. They check the right to write afterwards.
-  if (confirmed.failed_with(ErrorCode::kStale) && reply->call().opcode == FUSE_LOOKUP)
-    is_permitted = co_await may_search_root(mount, reply->caller());
-  if (is_permitted) {
-    co_await std::move(operation);
-  } else {
-    reply->error(confirmed.error());
-  }
-}
-
 AclKind acl_of(std::string_view name) {
   if (name == kAccessAclXattr) return AclKind::kAccess;
   return name == "system.posix_acl_default" ? AclKind::kDefault : AclKind::kNone;
@@ -296,28 +264,12 @@ void Requests::start(Task<void> operation) {
   }
   if (held_ && !is_on_path) {
     held_->push_back(std::move(operation));
+  } else if (find_root_) {
+    tasks_.spawn(fuse_ops::with_masters(mount_, head.unique, std::move(operation)));
   } else {
-    tasks_.spawn(after_outage(std::move(operation)));
+    tasks_.spawn(fuse_ops::after_outage(mount_, gate_.newest(), std::move(operation)));
   }
   gate_.keep_name();
-}
-
-// Without a valid session, the kernel caches nothing, so each path begins with a LOOKUP or GETATTR.
-Task<void> Requests::after_outage(Task<void> operation) {
-  const fuse_in_header& head = channel_.header();
-  const uint32_t opcode = head.opcode;
-  if (!find_root_ && mount_.root.covers(InodeId(head.nodeid))) {
-    if (opcode == FUSE_GETATTR || opcode == FUSE_GETXATTR || opcode == FUSE_STATFS) return operation;
-    // The kernel has checked no permissions for these.
-    const bool is_checked = opcode != FUSE_IOCTL && opcode != FUSE_FSYNCDIR;
-    // After an error, the kernel looks up a name that it knew once more, without a new check.
-    const bool is_repeated = opcode == FUSE_LOOKUP && mount_.root.has_just_changed() && gate_.newest().tries_again();
-    if (is_repeated || (is_checked && mount_.root.needs_confirmation()))
-      return when_permitted(&mount_, &gate_.newest(), std::move(operation));
-  }
-  const bool needs_masters = find_root_ || opcode == FUSE_LOOKUP || opcode == FUSE_GETATTR;
-  if (!needs_masters || !mount_.file_system.is_cut_off()) return operation;
-  return when_masters_return(&mount_, head.unique, std::move(operation));
 }
 
 void Requests::hold_until_taken_over(std::function<void()> after) {

@@ -75,8 +75,6 @@ class Requests {
   // Reports the last request to the Removers.
   void tell_removers(const fuse_in_header& head);
   void start(Task<void> operation);
-  // Adds the waits that precede the last request's operation while the masters of a hard mount are away.
-  Task<void> after_outage(Task<void> operation);
   Task<void> release_held(std::function<void()> after);
 
   World& world_;

@@ -65,6 +65,13 @@ struct Mount {
   uint32_t lock_waits = 0;  // requests that wait for a lock
 };
 
+// ---------------------------------------------------------------- outages.cc
+
+// Adds the waits that the last request's operation needs during an outage. `reply` belongs to that operation.
+Task<void> after_outage(Mount& mount, Reply& reply, Task<void> operation);
+// The operation begins when the masters answer, and never if its caller is killed before.
+Task<void> with_masters(Mount& mount, RequestId request, Task<void> operation);
+
 // ---------------------------------------------------------------- names.cc
 
 // The text of /proc/THREAD/syscall for a thread that waits for this mount. Empty if it is unknown.
