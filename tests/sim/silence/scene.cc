@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "fs/fuse/caches/kernel_inode.h"
 #include "tests/sim/footprint_check.h"
 #include "tests/sim/sleep_on.h"
 
@@ -234,12 +235,14 @@ Scene::CallRef Scene::begin(size_t mount, std::string what) {
 
 bool Scene::end(CallRef call, int error, std::initializer_list<int> expected) {
   watch_session(call->mount);  // a lost session explains more than its errors
-  const Mount& mount = mounts[call->mount];
+  Mount& mount = mounts[call->mount];
   const Duration took = now() - call->begin;
   const std::string line =
       fmt::format("mount{}: {} after {} ms: {}", call->mount, call->what, took / 1ms, std::strerror(error));
   tell(line);
-  const bool timed_out = error == EIO && call->begin < mount.returned_at && took >= mount.patience;
+  if (error == EIO && call->begin < mount.returned_at && took >= mount.patience) mount.timed_out_at = now();
+  // After a lookup has timed out, its directory reports that error for a moment.
+  const bool timed_out = error == EIO && now() <= mount.timed_out_at + KernelInode::kTakenWithin;
   if (error != 0 && !timed_out && std::ranges::find(expected, error) == expected.end()) fail(line);
   ++result.operations;
   result.errors += error == EIO;

@@ -32,6 +32,7 @@ class Scene {
     TimePoint silent_since{};
     TimePoint returned_at{};
     TimePoint has_time_since{};  // its cached pages are current from then on; kNever: not known yet
+    TimePoint timed_out_at{};
     Duration patience{};         // calls that meet its last silence may fail after so long
     bool may_lose = false;       // its session, in this round
     uint64_t losses = 0;         // of sessions
