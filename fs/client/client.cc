@@ -189,7 +189,7 @@ void Client::connect_parts() {
     return session_loss.run();
   });
   master.set_writes_back(
-      [this] { return recalls.writes_back(servers.writes().arrived_bytes(), servers.waits_for_busy_server()); });
+      [this] { return recalls.needs_time(servers.writes().arrived_bytes(), servers.waits_for_busy_server()); });
   master.set_snapshot_reads([this] { return snapshot_reads.report(); });
   master.set_own_changes(&journal);
   master.set_origins([this](const MetaOp& op, RequestId request) { return origins.of(op, request); });

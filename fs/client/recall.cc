@@ -107,10 +107,12 @@ Task<void> RecallHandler::handle(Recall recall) {
   if (inode.writer()) parts_.leases.released(inode, inode.writer()->release_chunks());
 }
 
-bool RecallHandler::writes_back(uint64_t sent_bytes, bool queued) {
-  if (sent_bytes - std::exchange(sent_bytes_, sent_bytes) < kSentPerRenewalMin && !queued) return false;
-  return std::ranges::any_of(parts_.files.written(), [this](const Inode* inode) {
-    return parts_.leases.recalling(*inode) && has_unwritten(*inode);
+bool RecallHandler::needs_time(uint64_t sent_bytes, bool queued) {
+  const bool is_sending = sent_bytes - std::exchange(sent_bytes_, sent_bytes) >= kSentPerRenewalMin || queued;
+  return std::ranges::any_of(parts_.inodes.working(), [&](const Inode* inode) {
+    // The kernel keeps a page locked during its READ, so the recall cannot drop that page.
+    const bool is_reading = inode->reader() && inode->reader()->waits_for_servers();
+    return (is_reading || (is_sending && has_unwritten(*inode))) && parts_.leases.recalling(*inode);
   });
 }
 

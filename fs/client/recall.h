@@ -48,10 +48,10 @@ class RecallHandler {
   Task<void> handle(Recall recall);
   // LeaseKeeper::Forget. Runs before the lease is returned.
   Task<void> forget_lease(InodeId inode);
-  // Whether a recall waits for written data, and the chunkservers have taken much data since the last call.
-  // `sent_bytes`: all that they have taken from this mount.
-  // `queued`: instead, its data waits for a busy one.
-  bool writes_back(uint64_t sent_bytes, bool queued);
+  // Whether a recall waits for written data, and the chunkservers have taken much data since the last call. Or it waits
+  // for a read whose chunkservers are away. `sent_bytes`: all that they have taken from this mount. `queued`: instead,
+  // its data waits for a busy one.
+  bool needs_time(uint64_t sent_bytes, bool queued);
 
  private:
   void forget_known(const Recall& recall);
@@ -60,7 +60,7 @@ class RecallHandler {
 
   const Parts parts_;
   TellOpen tell_open_;
-  uint64_t sent_bytes_ = 0;  // at the last writes_back()
+  uint64_t sent_bytes_ = 0;  // at the last needs_time()
 };
 
 }  // namespace cairn

@@ -388,6 +388,10 @@ Task<Result<ChunkLocation>> Chunks::location(FileChunk chunk, SessionId session)
     chunk.chunk = std::move(*again);
     if (!waited) break;
   }
+  // A hard mount waits for such a chunk, and cannot drop the file's pages meanwhile.
+  const auto is_up = [&parts](ServerId server) { return parts.room.servers.alive(server); };
+  if (chunk.chunk.redundancy().is_readable() && !chunk.chunk.redundancy(is_up).is_readable())
+    parts.room.writer_waits.note_outage(session);
   ChunkLocation location = location_now(chunk, session);
   if (chunk.chunk.pending)
     location = co_await locate_in_stuck_bump(&parts.room, chunk.chunk, session, std::move(location));

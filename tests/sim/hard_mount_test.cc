@@ -1,5 +1,6 @@
 // The option `hard`: what ends a wait for servers, and what does not. `cairn_sim --kernel --hard` checks the waits.
 #include "tests/sim/full_cluster_fixture.h"
+#include "tests/sim/two_kernels.h"
 
 namespace cairn {
 namespace {
@@ -165,6 +166,38 @@ TEST_F(HardMount, CallsFailWhenTheirChunksTurnOutToBeLost) {
   EXPECT_EQ(synced->value().error().as_errno(), EIO);
   EXPECT_EQ(read->value().error().as_errno(), EIO);
   EXPECT_EQ(opened->value().error().as_errno(), EIO);
+}
+
+class HardKernels : public Kernels, public testing::WithParamInterface<bool> {};
+INSTANTIATE_TEST_SUITE_P(Hangs, HardKernels, testing::Bool());
+
+// The other servers are up, so writers could work.
+TEST_P(HardKernels, AReaderKeepsItsSessionWhileARecallWaitsForItsPage) {
+  has_one_copy_ = true;
+  ClientOptions client;
+  client.hard = true;
+  ASSERT_NO_FATAL_FAILURE(start(settings(), client));
+  const SimKernel::FilePtr written = open(1, "/file");
+  write(1, written, 0, "data");
+  ASSERT_EQ(0, run(1, kernel(1).close(written)));
+  cluster_->simulator().run_for(2s);
+  const SimKernel::FilePtr file = open(0, "/file", O_RDONLY);
+  const SessionId session = cluster_->file_system(0)->session();
+  size_t holder = 0;
+  const ServerId server = cluster_->master_server()->machine().chunks(ChunkId(), 1)->at(0).chunk.replicas.at(0).server;
+  while (cluster_->chunk_server(holder)->server() != server)
+    ++holder;
+
+  GetParam() ? cluster_->server(holder).pause() : cluster_->server(holder).crash(Crash::kProcess);
+  const auto data = begin(0, kernel(0).read(file, 0, 4));
+  cluster_->simulator().run_for(100ms);
+  const auto cut = begin(1, kernel(1).open("/file", O_WRONLY | O_TRUNC));
+  cluster_->simulator().run_for(11min);
+  GetParam() ? cluster_->server(holder).resume() : cluster_->start_server(holder);
+  ASSERT_TRUE(cluster_->simulator().run_until([&] { return *data && *cut; }, 60s));
+  EXPECT_EQ(0, data->value().error);
+  EXPECT_EQ(0, cut->value().error);
+  EXPECT_EQ(session, cluster_->file_system(0)->session());
 }
 
 }  // namespace

@@ -30,6 +30,7 @@ class Kernels : public testing::Test {
   void start(std::array<SimKernelSettings, 2> settings, ClientOptions client = {}) {
     SimClusterOptions options{.mounts = 2, .client = std::move(client), .kernels = true};
     if (silence_ends_sessions_) options.master.session_grace = 0s;
+    if (has_one_copy_) options.master.default_goal = options.master.default_min_copies = 1;
     options.on_mount = [this](size_t i, World& world, FileSystem& fs) {
       auto mount = std::make_unique<KernelMount>(world, fs, kernel(i), nullptr, i == 1 && second_is_read_only_,
                                                  i == 1 ? second_inotify_ : InotifyMode::kOff);
@@ -93,6 +94,7 @@ class Kernels : public testing::Test {
   uint64_t kept() { return cluster_->master_server()->machine().counters().orphans; }
 
   bool silence_ends_sessions_ = false;
+  bool has_one_copy_ = false;
   bool second_is_read_only_ = false;
   InotifyMode second_inotify_ = InotifyMode::kOff;
   std::array<KernelMount*, 2> mounts_{};  // until their nodes crash

@@ -126,6 +126,10 @@ void ChunkFinder::notice_repairs(const ChunkParts& parts) {
   forget();
 }
 
+bool ChunkFinder::waits_for_servers() const {
+  return has_missed_servers_ && shared_.master.patience().waits_for_servers();
+}
+
 // A hard mount fails only after a whole series of rounds in which all servers have answered.
 Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, Ask ask, RequestId request) {
   Patience& patience = shared_.master.patience();
@@ -174,6 +178,7 @@ Task<Result<void>> ChunkFinder::ask_in_rounds(uint64_t index, uint32_t offset, c
       replicas.failed(answered.error());
       if (patience.is_hard() && is_replica_away(answered.code())) {
         *outage = answered.error();
+        has_missed_servers_ = true;
         patience.note_outage("chunkservers", answered.error());
       }
       // The next layout no longer names an outdated replica.

@@ -58,6 +58,8 @@ class ChunkFinder {
   Task<void> prefetch();
   // Chunks have moved or changed: drops the cached layout.
   void forget();
+  // Whether a read of a hard mount may be waiting for chunkservers.
+  bool waits_for_servers() const;
 
  private:
   // As many rounds as a soft mount makes. Sets `outage` to the last error that waiting could end.
@@ -75,6 +77,7 @@ class ChunkFinder {
   Inode& inode_;
   LayoutCache layout_;  // valid under the inode's lease
   uint64_t forgotten_ = 0;
+  bool has_missed_servers_ = false;
   TimePoint notice_repairs_at_{};
 };
 

@@ -41,6 +41,7 @@ class FileReader {
   }
   Task<Result<DataRanges>> data_ranges(uint64_t index) { return map_chunk(shared_, chunks_, index); }
   Task<void> prefetch_layout() { return chunks_.prefetch(); }
+  bool waits_for_servers() const { return chunks_.waits_for_servers(); }
   // Chunks have moved or changed: drops the cached layout, and fetched data.
   void forget_layout() {
     chunks_.forget();

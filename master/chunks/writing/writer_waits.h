@@ -1,5 +1,6 @@
 // WriterWaits knows which sessions cannot write because they wait for the masters: for copies of a chunk, for free
-// space, or for chunkservers. Such a session may be unable to answer a recall, and must not be ended for that.
+// space, or for chunkservers. Such a session may be unable to answer a recall, and must not be ended for that. Readers
+// count too, if all servers of their chunk are down.
 //
 // Event-loop thread only. Must outlive its Work objects.
 #pragma once
