@@ -168,6 +168,22 @@ TEST_F(HardMount, CallsFailWhenTheirChunksTurnOutToBeLost) {
   EXPECT_EQ(opened->value().error().as_errno(), EIO);
 }
 
+TEST_F(HardMount, ChangesFailWhenADeadWritersChunkIsLost) {
+  std::vector<ServerId> servers;
+  for (size_t i = 0; i < 3; ++i)
+    servers.push_back(cluster_->chunk_server(i)->server());
+  crash_servers();
+  cluster_->mount_node(0).crash(Crash::kProcess);
+  const auto cut = begin(fs(1).set_attributes(file_.inode, {.size = 1}), 1);
+  pass(100s);
+  ASSERT_FALSE(cut->has_value());
+  for (const ServerId server : servers) {
+    const RemoveServerRequest request{.server = server, .force = true};
+    ASSERT_TRUE(outcome(begin(ask_server(cluster_->mount_node(1), *parse_address("master:9400"), request), 1)));
+  }
+  EXPECT_EQ(outcome(cut).code(), ErrorCode::kIo);
+}
+
 class HardKernels : public Kernels, public testing::WithParamInterface<bool> {};
 INSTANTIATE_TEST_SUITE_P(Hangs, HardKernels, testing::Bool());
 

@@ -18,6 +18,14 @@ Task<bool> are_lost_since_dump(ChunkRoom* room, std::set<ChunkId> chunks) {
   }
   co_return true;
 }
+
+Task<bool> lacks_a_copy(ChunkRoom* room, std::set<ChunkId> chunks) {
+  for (const ChunkId chunk : chunks) {
+    const Result<ChunkRecord> record = co_await room->record(chunk);
+    if (record && !record->pending && !record->redundancy().is_readable()) co_return true;
+  }
+  co_return false;
+}
 }  // namespace
 
 Task<void> Recovery::run() {
@@ -87,6 +95,10 @@ Task<Result<void>> Recovery::wait(InodeId inode, TimePoint deadline) {
       if (chunks != list_.chunks_of(inode) || ended != room_.core.machine().ended_sessions()) continue;
       if (are_lost) co_return Result<void>();
     }
+    bool is_lost = list_.has_failed(inode);
+    if (is_lost) is_lost = co_await lacks_a_copy(&room_, list_.chunks_of(inode));
+    if (is_lost)
+      co_return Error(ErrorCode::kIo, "a dead writer's chunk of inode " + to_string(inode) + " has no intact copy");
     if (!hurried) list_.hurry(inode, room_.now());
     hurried = list_.has(inode);
     room_.work.notify_all();

@@ -18,7 +18,7 @@ class Recovery {
   // Call this once, when the term begins.
   void start() { tasks_.spawn(run()); }
 
-  // Waits until no chunk of the inode must be recovered.
+  // Waits until no chunk of the inode must be recovered. kIo if one of them is lost.
   Task<Result<void>> wait(InodeId inode, TimePoint deadline);
   // True if the recovery of one of its chunks has failed, and no server has returned since.
   bool has_failed(InodeId inode) const { return list_.has_failed(inode); }
