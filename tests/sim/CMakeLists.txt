@@ -213,6 +213,8 @@ cairn_seeds_test(sim_operator_open_chunk_seed PROGRAM cairn_sim SEED 111 COUNT 1
 cairn_seeds_test(sim_operator_starved_drain_seed PROGRAM cairn_sim SEED 91000288 COUNT 1 ARGS --survival --operator)
 # Only two other machines have space for the parts of a chunkserver that is drained.
 cairn_seeds_test(sim_operator_parts_stay_seed PROGRAM cairn_sim SEED 91000499 COUNT 1 ARGS --survival --operator)
+# A copy to an empty chunkserver is under way when its drain begins.
+cairn_seeds_test(sim_operator_arriving_seed PROGRAM cairn_sim SEED 92000168 COUNT 1 ARGS --survival --operator)
 # Recoveries of the metadata, with disks that return late.
 cairn_seeds_test(sim_recovery_seeds PROGRAM cairn_sim SEED 1 COUNT 60 LONG 300 ARGS --recovery)
 # A clone with goal 1 gets a private copy of a chunk with min_copies 2, before the state has level 12.

@@ -98,7 +98,9 @@ void RepairSurvey::update_lists() {
     // Chunks that are being written leave a server in maintenance, too.
     const bool wanted = server.health >= ServerHealth::kGone || !server.accepts_chunks;
     if (wanted) {
-      if (List& list = lists_[kind]; list.drained != server.draining) list = {.drained = server.draining};
+      List& list = lists_[kind];
+      if (list.drained != server.draining)
+        list = {.drained = server.draining, .arriving = server.draining ? room_.running : std::set<ChunkId>()};
     } else {
       lists_.erase(kind);
     }
@@ -209,6 +211,8 @@ void RepairSurvey::queue(const Page& page, List* list) {
 
 Task<void> RepairSurvey::read_page(Kind kind) {
   const TimePoint began = room_.now();
+  if (List& list = lists_.at(kind); !list.after)
+    std::erase_if(list.arriving, [this](ChunkId chunk) { return !room_.running.contains(chunk); });
   const bool sample = lists_.at(kind).samples > 0;
   auto ask = [kind, after = sample ? room_.any_chunk() : lists_.at(kind).after, max = room_.options.repair_list,
               view = room_.servers.view()](Machine& machine) { return read(machine, kind, after, max, view); };
@@ -238,11 +242,12 @@ Task<void> RepairSurvey::read_page(Kind kind) {
   }
   const Duration pause = pause_after(kind, list);
   list = {.due = room_.now() + pause,
-          .counted = list.seen,
+          .counted = std::max<uint64_t>(list.seen, list.arriving.empty() ? 0 : 1),
           .pause = pause,
           .missed = list.missed,
           .drained = list.drained,
-          .rested = room_.now() + list.took * kPauseAfterPass};
+          .rested = room_.now() + list.took * kPauseAfterPass,
+          .arriving = std::move(list.arriving)};
 }
 
 // One misplaced chunk begins a whole pass.

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "common/runtime/task_group.h"
@@ -57,6 +58,7 @@ class RepairSurvey {
     uint32_t samples = 0;             // not 0: only so many pages are read, at random places
     bool outdated = false;            // the servers have changed during this pass
     TimePoint rested{};               // a change of the servers begins no pass before this time
+    std::set<ChunkId> arriving = {};  // their steps began before the drain, so they may still reach the server
   };
   struct Page {
     std::vector<RepairQueue::Entry> found;
