@@ -241,6 +241,8 @@ cairn_seeds_test(sim_elections_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 
 # Their processes die at random messages, and are replaced.
 cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 40 ARGS --kernel --restarts --sync-names --faults none)
 cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 LONG 30 ARGS --kernel --restarts)
+# The source of a clone loses its chunk while that is being sealed.
+cairn_seeds_test(sim_removed_source_seed PROGRAM cairn_sim SEED 500023 COUNT 1 ARGS --kernel --restarts)
 # They fall silent, and keep their sessions.
 cairn_seeds_test(sim_silence_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --silence)
 # Hard mounts, with long outages of all masters or all chunkservers.

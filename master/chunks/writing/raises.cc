@@ -460,8 +460,9 @@ Task<Result<void>> Raises::recover_locked(ChunkId chunk, bool left_only) {
     if (left_only && room_.core.machine().session(found->session)) co_return Result<void>();
     Result<Raised> raised = co_await raise(chunk, SessionId{});
     if (raised) co_return Result<void>();
-    // The writer's commit may have sealed the chunk since its record was read, because that does not take the lock.
-    if (!raised.failed_with(ErrorCode::kConflict) || attempt == kConflictsMax) co_return raised.error();
+    // The chunk may have been sealed or removed since its record was read, because neither takes the lock.
+    const bool has_changed = raised.failed_with(ErrorCode::kConflict) || raised.failed_with(ErrorCode::kNotFound);
+    if (!has_changed || attempt == kConflictsMax) co_return raised.error();
   }
 }
 
