@@ -208,6 +208,7 @@ class Client final : public FileSystem {
   bool began_earlier(RequestId request) const override { return effects.has_earlier(request); }
   bool answering(RequestId request) override {
     master.patience().forget_abandoned(request);
+    handles.answering(request);
     return effects.forget(request) || !memory.enabled();
   }
   void abandon(RequestId request) override { master.patience().abandon(request); }

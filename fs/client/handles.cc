@@ -20,13 +20,20 @@ KeptHandle kept_form_of(const Handles::Handle& handle) {
 }
 }  // namespace
 
-Handles::Id Handles::add(Inode& inode, OpenFlagsFs flags) {
+Handles::Id Handles::add(Inode& inode, OpenFlagsFs flags, RequestId request) {
   const Id id = next_++;
   Handle handle{.inode = inode, .flags = flags, .losses = {inode.losses, flags.write}, .id = id};
-  memory_.put(handle.record, kept_form_of(handle));
+  if (request == 0) memory_.put(handle.record, kept_form_of(handle));
+  if (request != 0 && memory_.enabled()) unanswered_[request] = id;
   handles_.emplace(id, std::move(handle));
   if (in_snapshot(inode.id())) in_snapshots_.emplace(id, inode.id());
   return id;
+}
+
+void Handles::answering(RequestId request) {
+  if (unanswered_.empty()) return;
+  const auto opened = unanswered_.extract(request);
+  if (Handle* handle = opened ? find(opened.mapped()) : nullptr) memory_.put(handle->record, kept_form_of(*handle));
 }
 
 void Handles::restore(Inode& inode, const KeptHandle& kept, Record record) {

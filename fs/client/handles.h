@@ -28,7 +28,10 @@ class Handles {
 
   explicit Handles(StateMemory& memory) : memory_(memory) {}
 
-  Id add(Inode& inode, OpenFlagsFs flags);
+  // The handle of a `request` outlives this process only from answering() on. Before, the next process repeats the
+  // request, and would never get a release for this handle.
+  Id add(Inode& inode, OpenFlagsFs flags, RequestId request = 0);
+  void answering(RequestId request);
   // Adds a handle of the mount's previous process.
   void restore(Inode& inode, const KeptHandle& kept, Record record);
   Handle* find(Id id);  // null if it does not exist; may be removed during any co_await
@@ -66,6 +69,7 @@ class Handles {
   StateMemory& memory_;
   std::unordered_map<Id, Handle> handles_;
   std::unordered_map<Id, InodeId> in_snapshots_;  // the handles of files in snapshots
+  std::unordered_map<RequestId, Id> unanswered_;
   Id next_ = 1;
 };
 

@@ -243,6 +243,8 @@ cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 40 AR
 cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 LONG 30 ARGS --kernel --restarts)
 # The source of a clone loses its chunk while that is being sealed.
 cairn_seeds_test(sim_removed_source_seed PROGRAM cairn_sim SEED 500023 COUNT 1 ARGS --kernel --restarts)
+# A process dies while an OPEN waits for the kernel, with its handle made.
+cairn_seeds_test(sim_unanswered_open_seed PROGRAM cairn_sim SEED 500121 COUNT 1 ARGS --kernel --restarts)
 # They fall silent, and keep their sessions.
 cairn_seeds_test(sim_silence_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --silence)
 # Hard mounts, with long outages of all masters or all chunkservers.

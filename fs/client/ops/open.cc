@@ -96,7 +96,7 @@ Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs fl
   client.files.opened(inode, flags.write);
   if (flags.write) client.origins.opened(inode, request);
   if (flags.write && !inode.in_journal && !inode.writer()->dirty()) inode.creator = 0;  // its work is durable
-  FileSystem::Opened opened{.handle = client.handles.add(inode, flags),
+  FileSystem::Opened opened{.handle = client.handles.add(inode, flags, request),
                             .attributes = client.view.seen(inode.attributes)};
   // Programs can read the kernel's cached pages without a request, so opening the file only for reading counts as a
   // read.
