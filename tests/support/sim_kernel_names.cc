@@ -319,7 +319,9 @@ Task<Sys<SimKernel::FilePtr>> SimKernel::open_inode(InodePtr inode, int flags) {
   const auto answered = [&](int, std::string_view) {
     if (truncates) inode->grown_to = 0;
   };
+  inode->truncating_opens += truncates ? 1 : 0;
   Answer answer = co_await ask(FUSE_OPEN, inode->number, bytes_of(fuse_open_in{.flags = asked}), answered);
+  inode->truncating_opens -= truncates ? 1 : 0;
   if (answer.error != 0) {
     --inode->opens;
     co_return Sys<FilePtr>{.error = answer.error};

@@ -127,6 +127,8 @@ void SimKernel::read_pages(FilePtr file, uint64_t first, uint64_t last) {
     if (error == 0 && body.size() < size && inode->version <= version && end < inode->size && !inode->size_unstable) {
       inode->version = ++version_;
       inode->size = end;
+      if (inode->truncating_opens > 0 && body.empty() && end > 0 && settings_.on_known_gap)
+        settings_.on_known_gap(inode->number);
     }
   };
   fuse_in_header head{

@@ -47,6 +47,7 @@ struct SimKernel::Inode : std::enable_shared_from_this<SimKernel::Inode> {
   const uint64_t number;
   uint64_t lookups = 0;
   uint64_t opens = 0;
+  uint64_t truncating_opens = 0;  // without an answer that the caller has seen
   fuse_attr attributes{};
   TimePoint attributes_until{};
   uint64_t version = 0;
