@@ -170,9 +170,14 @@ Task<Result<void>> MetaMutations::prepare(const MutateRequest& request, const De
 
 // find_and_lock() waits for the reports about the inodes that names refer to.
 Task<Result<void>> MetaMutations::wait_for_reports(SessionId session, const Description& what, TimePoint deadline) {
-  if (what.about_trees) return sessions_.wait_reclaimed(deadline);
-  if (what.commits) return sessions_.wait_known(session, what.inodes[0].inode, InodeUse::kChange, deadline);
-  return sessions_.wait_said(session, deadline);
+  Result<void> reported;
+  if (what.about_trees) reported = co_await kept_.unreported.wait_only_lapsed(deadline);
+  if (reported && what.commits) {
+    reported = co_await sessions_.wait_known(session, what.inodes[0].inode, InodeUse::kChange, deadline);
+  } else if (reported) {
+    reported = co_await sessions_.wait_said(session, deadline);
+  }
+  co_return reported;
 }
 
 // An inode that the operation affects, and that a session without a report may hold.

@@ -14,15 +14,18 @@ namespace cairn {
 
 class TreeScope {
  public:
-  static TreeScope everything() { return {}; }
+  // Of the silent mounts, only those that write below `changed` are frozen.
+  static TreeScope everything(InodeId changed) { return TreeScope(changed); }
   static TreeScope below(const std::vector<InodeId>& directories);
 
   bool is_everything() const { return !tops_; }
   const std::set<InodeId>& tops() const { return *tops_; }  // not for everything()
+  TreeScope for_silent_mounts() const { return is_everything() ? below({changed_}) : *this; }
 
  private:
-  TreeScope() = default;
+  explicit TreeScope(InodeId changed = {}) : changed_(changed) {}
 
+  InodeId changed_;
   std::shared_ptr<const std::set<InodeId>> tops_;  // shared with reads on a pool
 };
 

@@ -54,7 +54,17 @@ Task<Result<std::set<SessionId>>> Freezer::find_writers(TreeScope scope, std::se
   Result<std::set<SessionId>> found = mounts(scope);
   if (!found) co_return found;
   std::erase_if(*found, [&](SessionId session) { return known.contains(session); });
+  std::set<SessionId> silent;
+  for (const SessionId session : scope.is_everything() ? lapses_.silent() : std::set<SessionId>())
+    silent.insert(found->extract(session));
+  if (!silent.empty()) {
+    const Result<std::set<SessionId>> writers = co_await search_.find(scope.for_silent_mounts(), silent);
+    if (!writers) co_return writers;
+    // A mount that has returned meanwhile is an ordinary one.
+    std::erase_if(silent, [&](SessionId session) { return lapses_.is_silent(session) && !writers->contains(session); });
+  }
   found = co_await search_.find(std::move(scope), std::move(*found));
+  if (found) found->merge(silent);
   co_return found;
 }
 
@@ -117,10 +127,13 @@ Task<Result<void>> Freezer::freeze_in_turn(Turn& turn, TreeScope scope, std::set
 
 Task<Result<void>> Freezer::try_freeze(Turn& turn, TreeScope scope, Urgency urgency, Duration pause_max,
                                        TimePoint deadline) {
+  const std::set<SessionId> were_silent = lapses_.silent();
   const Result<std::set<SessionId>> writers = co_await find_writers(scope, {});
   if (!writers) co_return writers.error();
   orders_.flush(*writers);
-  const auto may_wait = [&](SessionId writer) {
+  const auto may_wait = [&](SessionId writer) -> Result<void> {
+    if (scope.is_everything() && lapses_.is_silent(writer) && !were_silent.contains(writer))  // search again
+      return Error(ErrorCode::kOverload, "the mount " + orders_.name_of(writer) + " has just fallen silent");
     const Result<void> waits = lapses_.need_for_snapshot(writer, urgency);
     turn.is_put_off_ = !waits;
     return waits;

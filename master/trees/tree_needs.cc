@@ -9,6 +9,12 @@ TreeNeeds needs_of(const auto& /*op*/, bool freezes) {
   return {.gate = freezes ? TreeNeeds::Gate::kFreezeAll : TreeNeeds::Gate::kSkip};
 }
 
+TreeNeeds needs_of(const SetQuotaOp& op, bool freezes) {
+  if (!freezes) return {};
+  return {.gate = TreeNeeds::Gate::kFreezeAll,
+          .tree = op.account.kind == AccountKind::kTree ? op.directory : kRootInode};
+}
+
 TreeNeeds needs_of(const CreateTreeOp& op, bool freezes) {
   using enum TreeNeeds::Gate;
   return {.upgrades_trash = op.trash_ms > 0u, .gate = freezes ? kFreezeAll : kSkip};

@@ -19,7 +19,7 @@ struct TreeNeeds {
     kEnter,
     kFreezeTree,       // also freezes the mounts that write below `tree`
     kFreezeRecovered,  // likewise, and fails if a dead writer's chunk there is not recovered
-    kFreezeAll,
+    kFreezeAll,        // except the silent mounts that write nothing below `tree`
   };
 
   Masters masters = Masters::kTrees;

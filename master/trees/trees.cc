@@ -231,7 +231,7 @@ Task<Result<void>> Trees::enter_gate(TreeNeeds needs, SnapshotGate::Pass& pass, 
   if (needs.changes_snapshots) directories.push_back(needs.tree);
   std::optional<TreeScope> freeze;
   if (needs.gate != kEnter)
-    freeze = needs.gate == kFreezeAll ? TreeScope::everything() : TreeScope::below({needs.tree});
+    freeze = needs.gate == kFreezeAll ? TreeScope::everything(needs.tree) : TreeScope::below({needs.tree});
   Result<void> done = co_await gate_.enter(pass, std::move(directories), freeze, urgency, deadline);
   if (done && needs.gate == kFreezeRecovered) done = co_await freezer_.check_all_recovered(freeze.value());
   co_return done;

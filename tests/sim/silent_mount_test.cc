@@ -55,6 +55,36 @@ TEST_F(SilentMount, LosesItsShareOfAQuotaThatRunsShort) {
   EXPECT_FALSE(lives());
 }
 
+TEST_F(SilentMount, IsNeededOnlyByQuotasOfTreesThatItWrites) {
+  start();
+  const SetQuotaOp small{.limits = Limits{.hard = {.bytes = 4 * kMiB}}};
+  ASSERT_TRUE(on<MutationReply>(0, [&](FS& fs) { return change_trees(fs, kRootInode, small); }));
+  const auto make = [](FS& fs) { return fs.make_directory(kRootInode, "other", 0755, {}); };
+  const InodeId other = on<Entry>(0, make).value().attributes.inode;
+  pass(3s);
+  const OpenFile file = write_open_file(100);
+  const auto escrow_holders = [this] {
+    return machine().read(ReadMode::kMemoryOnly, [](const RecordReader& records) -> Result<size_t> {
+      return records.accounts.find({AccountKind::kTree, kRootInode.value})->escrow.size();
+    });
+  };
+  ASSERT_TRUE(on<void>(1, [&](FS& fs) { return fs.write(file.handle, 100, Buffer::copy_of("late")); }));
+  cluster_->mount_node(1).pause();  // it lapses during the command
+  ASSERT_TRUE(on<MutationReply>(0, [&](FS& fs) { return change_trees(fs, other, small); }));
+  EXPECT_TRUE(lives());
+  EXPECT_EQ(escrow_holders().value(), 1u);
+  cluster_->mount_node(1).resume();
+  EXPECT_TRUE(on<void>(1, [&](FS& fs) { return fs.fsync(file.handle, false); }));
+  const InodeId made = on<Entry>(1, [&](FS& fs) { return fs.create(other, "new", 0644, {}); }).value().attributes.inode;
+  EXPECT_EQ(on<AttributesView>(1, [&](FS& fs) { return fs.set_attributes(made, {.size = 5 * kMiB}); }).code(),
+            ErrorCode::kQuota);
+
+  fall_silent();
+  const SetQuotaOp smaller{.limits = Limits{.hard = {.bytes = 2 * kMiB}}};
+  ASSERT_TRUE(on<MutationReply>(0, [&](FS& fs) { return change_trees(fs, kRootInode, smaller); }));
+  EXPECT_FALSE(lives());
+}
+
 TEST_F(SilentMount, LosesItsRemovedFilesIfWritersFindNoSpace) {
   start(small_disks(3, 256 * kMiB));
   write_open_file(kMiB);

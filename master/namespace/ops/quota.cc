@@ -31,9 +31,13 @@ Result<void> check_quota(const Transaction& tx, const SetQuotaOp& set, AccountId
   return check_frozen(tx, set.sessions_below);
 }
 
-// Session 0: that of all sessions.
+// Session 0: that of all sessions, except the lapsed ones. These may not have reported what they have taken.
 void drop_escrow(Transaction& tx, SessionId session) {
-  auto is_dropped = [session](const AccountRecord::Escrow& escrow) { return !session || escrow.session == session; };
+  auto is_dropped = [&tx, session](const AccountRecord::Escrow& escrow) {
+    if (session) return escrow.session == session;
+    const std::optional<SessionRecord> holder = tx.session(escrow.session);
+    return !holder || holder->ended || !holder->lapsed;
+  };
   std::vector<AccountId> accounts;
   tx.accounts.each([&](AccountId id, const AccountRecord& account) {
     if (std::ranges::any_of(account.escrow, is_dropped)) accounts.push_back(id);

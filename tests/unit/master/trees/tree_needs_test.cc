@@ -21,7 +21,7 @@ TEST(TreeNeeds, EachOperationHasItsOwn) {
       {"trash on", SetTreeOp{.trash_ms = 1}, {.upgrades_trash = true}},
       {"trash off", SetTreeOp{.trash_ms = 0}, {}},
       {"trash limit", SetTreeOp{.trash_limit_ms = 0}, {.masters = kIndexedTrees}},
-      {"stricter quota", SetQuotaOp{}, {.gate = kFreezeAll}},
+      {"stricter quota", SetQuotaOp{.directory = InodeId(7)}, {.gate = kFreezeAll, .tree = InodeId(7)}},
       {"relaxed quota", SetQuotaOp{.relaxes = true}, {}},
       {"first volume", CreateTreeOp{.first_limits = true}, {.gate = kFreezeAll}},
       {"later volume with trash", CreateTreeOp{.trash_ms = 1}, {.upgrades_trash = true}},
