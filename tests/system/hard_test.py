@@ -157,6 +157,7 @@ def the_mount_ends_during_an_outage(cluster):
         os.kill(int(records[1]["pid"]), signal.SIGKILL)
         wait_for_outage(cluster, "masters", 3)
         assert_waiting(*callers)
+        assert f"'kill {records[2]['guardian_pid']}'" in run([CAIRN, "umount", unmounted], check=False).stdout
         kill(callers[2])
         for record in records[:2]:
             os.kill(int(record["guardian_pid"]), signal.SIGTERM)

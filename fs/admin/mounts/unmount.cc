@@ -123,6 +123,15 @@ void sync_mounts(const std::string& path, const std::function<void(const Error&)
     failed(not_synced(mount));
 }
 
+// While a hard mount waits for its servers, lsof waits, too.
+static Error busy_mount(const std::string& target, const Result<MountRecord>& record) {
+  std::string text = fmt::format("umount {0}: target is busy; 'lsof {0}' lists the open files", target);
+  if (record && record->guardian.pid > 0)
+    text +=
+        fmt::format(". If programs wait for servers, 'kill {}' ends their calls and the mount", record->guardian.pid);
+  return {ErrorCode::kBusy, std::move(text)};
+}
+
 Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportStep& report) {
   std::unique_ptr<Disk> disk = make_posix_disk();
   Result<MountRecord> record = find_mount(*disk, mountpoint);
@@ -145,8 +154,7 @@ Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportSt
   const std::optional<MountOutcome> outcome = record ? MountOutcome::of_process(record->process.pid) : std::nullopt;
   if (mounted && !unmount_when_idle(target)) {
     Error error = errno_error("umount " + target);
-    if (error.code == ErrorCode::kBusy)
-      return Error(error.code, "umount " + target + ": target is busy; 'lsof " + target + "' lists the open files");
+    if (error.code == ErrorCode::kBusy) return busy_mount(target, record);
     if (error.code != ErrorCode::kPermission) return failure_of("umount " + target, error);
     Result<void> unmounted = fusermount(target, "-u");
     if (!unmounted) return failure_of("umount " + target, unmounted.error());
