@@ -7,7 +7,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
 from support.tree_tools import fails, read, write
@@ -64,6 +63,15 @@ def wait_for_outage(cluster, servers, seconds):
     wait_for(f"the wait for the {servers}", waited)
 
 
+def wait_for_timeouts(cluster):
+    """Until the calls that are waiting would have failed on a soft mount. The mount logs once per timeout."""
+    def logged():
+        return cluster.log_text().count("client.waits_for_servers ")
+
+    before = logged()
+    wait_for("two more timeouts", lambda: logged() > before + 2)
+
+
 def calls_wait_for_the_master_but_signals_and_df_do_not(cluster):
     cluster.configure(SHORT_SESSIONS)
     cluster.up()
@@ -85,7 +93,7 @@ def calls_wait_for_the_master_but_signals_and_df_do_not(cluster):
         wait_for_outage(cluster, "masters", 5)
         go(victims[0], outsider)
         assert run(["df", "--output=size", mnt], **NOBODY).stdout == size
-        time.sleep(2)
+        wait_for_timeouts(cluster)
         assert_waiting(*jobs[1:], *victims, outsider)
         kill(*victims)
         waiting = cluster.metrics(mnt)["cairn_fuse_requests_waiting"]
@@ -93,7 +101,7 @@ def calls_wait_for_the_master_but_signals_and_df_do_not(cluster):
             assert run(["timeout", "-s", "KILL", "0.2", "stat", f"{mnt}/file"], check=False).returncode != 1
         wait_for("the calls of killed programs to end", lambda: cluster.metrics(mnt)["cairn_fuse_requests_waiting"] <= waiting)
         go(jobs[0])  # only now, because the kernel cannot kill a program that waits for this one's directory
-        time.sleep(3)
+        wait_for_timeouts(cluster)
         assert_waiting(*jobs)
         cluster.up()
         assert_success(*jobs)
@@ -138,7 +146,7 @@ def a_replaced_process_waits_for_the_master_and_releases_killed_programs(cluster
         os.kill(int(old), signal.SIGKILL)
         wait_for("the next process", lambda: cluster.mount_pids(mnt)["pid"] != old)
         go(victims[1])
-        time.sleep(2)
+        wait_for_timeouts(cluster)
         assert_waiting(writer, *victims)
         kill(*victims)
         cluster.up()
