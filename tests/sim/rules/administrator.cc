@@ -440,7 +440,7 @@ Task<void> Administrator::recycle_box(size_t box, size_t mount) {
     return rules.refusals(mount, zone, Need::kAdd).empty() && rules.refusals(mount, box, Need::kChange).empty() &&
            rules.has_administrator(mount) && rules.has_trash(zone) && rules.has_trash(box);
   };
-  if (!may_recycle()) mount = 0;
+  if (!may_recycle() || scene_.mounts[mount].is_in_trouble) mount = 0;
   if (!may_recycle() || in_use_.size() > 1) co_return;
   scene_.programs_wait = true;
   ++scene_.mounts[mount].commands;
