@@ -339,7 +339,9 @@ std::optional<std::vector<Place>> Chunkservers::readable_or_undiscovered(
     const auto status = std::ranges::find(reported, address(number), &ServerStatus::address);
     const bool seems_up = status != reported.end() && status->alive;
     const bool end_is_undiscovered = seems_up && is_recent(server.ended_at) && !has_registered(server);
-    if (end_is_undiscovered && (server.node->running() || status->domain != server.domain)) return std::nullopt;
+    if (end_is_undiscovered && server.node->running()) return std::nullopt;
+    // It may have registered while the answer was on its way.
+    if (seems_up && is_recent(server.ended_at) && status->domain != server.domain) return std::nullopt;
     if (!end_is_undiscovered && !server.node->running()) continue;
     // The report of a process that has ended may count directories that were given up since.
     const auto pulled = std::ranges::count_if(server.directories, [&](const Directory& one) {
