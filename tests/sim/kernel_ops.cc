@@ -141,7 +141,11 @@ void KernelRun::seen_end(const CallPtr& call, FileHistory& file, uint64_t end, b
   // read(2) does not guarantee a consistent result.
   auto longer = [&](uint64_t one) { return one >= end; };
   auto shorter = [&](uint64_t one) { return one <= end; };
-  bool torn = ends && end % kSimPageBytes == 0 && file.size.may_be(call->begin, now(), longer) &&
+  // Likewise, it may return a part of an append on its own mount, because the kernel only guesses where that ends.
+  const bool is_appending = std::ranges::any_of(calls_, [&](const auto& other) {
+    return other.second->mount == call->mount && other.second->what.starts_with("append");
+  });
+  bool torn = ends && (end % kSimPageBytes == 0 || is_appending) && file.size.may_be(call->begin, now(), longer) &&
               file.size.may_be(call->begin, now(), shorter);
   if (torn) return;
   fail(fmt::format("call {} ({}) finds the end of inode {} {} {};{}", call->number, call->what, file.inode,
