@@ -313,7 +313,7 @@ std::string KernelRun::at_end() {
   }
   if (options_.inotify) check_last_events();
   wait_freed();
-  if (cold_ && now() < calm_at_) run_for(calm_at_ - now() + 2s);  // a chunkserver may be down
+  if (cold_ && now() < calm_at_ + 2s) run_for(calm_at_ + 2s - now());  // a chunkserver may be down
   const Result<uint64_t> coded = cold_ && !failed() ? cold_->check_parts(false) : 0;
   if (!coded) fail("the parts of " + coded.error().message());
   result_.coded = coded.value_or(0);
