@@ -236,6 +236,8 @@ cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 40 LONG 60
 cairn_seeds_test(sim_kernel_sync_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LONG 100 ARGS --kernel --sync-names)
 # An answer to GETATTR extends a file, while the kernel waits for a READ to apply a smaller size.
 cairn_seeds_test(sim_kernel_tail_seed PROGRAM cairn_sim SEED 420059 COUNT 1 ARGS --kernel --faults none)
+# A dirty last page is written back with the old size, just before the kernel applies a truncation that extends the file.
+cairn_seeds_test(sim_kernel_extension_seed PROGRAM cairn_sim SEED 510807 COUNT 1 ARGS --kernel)
 # The leader dies together with a mount, or while one is cut off or stopped.
 cairn_seeds_test(sim_elections_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --kernel --elections)
 # Their processes die at random messages, and are replaced.

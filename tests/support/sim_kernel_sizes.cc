@@ -8,13 +8,6 @@ namespace cairn {
 
 namespace {
 constexpr uint32_t kNewMtime = FATTR_MTIME | FATTR_MTIME_NOW;
-
-// Whether the last page has unwritten stores, and also data past the size.
-bool has_dirty_tail(const SimKernel::Inode& inode, uint64_t size) {
-  const auto last = inode.pages.find(sim_page_of(size));
-  if (last == inode.pages.end() || !(last->second->dirty || last->second->write_back)) return false;
-  return std::string_view(last->second->data).find_first_not_of('\0', size % kSimPageBytes) != std::string_view::npos;
-}
 }  // namespace
 
 // ---- SETATTR
@@ -47,8 +40,6 @@ Task<int> SimKernel::set_locked(InodePtr inode, fuse_setattr_in what, uint32_t l
     const uint64_t before = std::exchange(inode->size, out.attr.size);
     inode->growth_undone = truncates && inode->grown_to > inode->size;
     if (!inode->directory() && before != out.attr.size) {
-      if (before < out.attr.size && has_dirty_tail(*inode, before) && settings_.clears_tail && settings_.on_known_gap)
-        settings_.on_known_gap(inode->number);
       co_await clear_tail(inode, before, out.attr.size);
       co_await truncate_pages(inode, out.attr.size);
       co_await drop_pages(inode, 0, UINT64_MAX);

@@ -531,6 +531,19 @@ def stores_in_a_mapping(s):
                 assert os.pread(held.fileno(), 4, at) == b"seen" and get(f"{s.r}/pages")[at : at + 4] == b"seen"
 
 
+def an_extension_keeps_what_the_other_has_appended_to_a_mapped_page(s):
+    """The kernel clears the page past its old size, if the page is written back before the truncation returns."""
+    for number in range(30):
+        with open(f"{s.w}/grown{number}", "w+b", buffering=0) as f:
+            f.write(b"first")
+            with contextlib.closing(mmap.mmap(f.fileno(), 5)) as mapped:
+                with open(f"{s.r}/grown{number}", "ab") as other:
+                    other.write(b"-second")
+                mapped[:1] = b"F"
+                f.truncate(2 * PAGE)
+        assert get(f"{s.r}/grown{number}") == b"First-second".ljust(2 * PAGE, b"\0")
+
+
 def unlinked_while_the_other_has_it_open(s):
     with open(f"{s.r}/g", "r+b", buffering=0) as held:
         os.unlink(f"{s.w}/g")
@@ -554,7 +567,8 @@ KINDS = [create, create_while_it_is_open, create_where_the_other_would, unlink, 
          a_set_group_id_bit_is_for_the_group_of_now, who_owns_it_now_changes_it_at_once,
          who_owns_now_what_was_renamed_changes_it_at_once, access_lists, utimes, times_of_what_is_written, xattrs,
          truncate_up_and_down, truncate_of_what_is_there, open_with_o_trunc, write_inside, write_and_extend, append,
-         append_in_turn, write_in_turn, pages_that_are_mapped, stores_in_a_mapping, unlinked_while_the_other_has_it_open,
+         append_in_turn, write_in_turn, pages_that_are_mapped, stores_in_a_mapping,
+         an_extension_keeps_what_the_other_has_appended_to_a_mapped_page, unlinked_while_the_other_has_it_open,
          replaced_while_the_other_has_it_open]
 
 

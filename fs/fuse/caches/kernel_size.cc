@@ -49,6 +49,7 @@ void KernelSize::write_arrived(ByteRange range, bool from_mapping, const KernelP
 // The kernel reads no page past its size, so only the highest one can be its last.
 void KernelSize::read_answered(ByteRange asked, uint64_t bytes) {
   const uint64_t end = asked.begin + bytes;
+  if (asked.overlaps(cleared_)) cleared_ = {};
   if (bytes > 0 && end > min_) read_end_ = std::max(read_end_, end);
   // If the kernel has another size, it clears the page past `last_` when it applies an answer, even after this READ.
   if (last_ && min_ < max_ && asked.begin < *last_ && *last_ < end) cleared_end_ = *last_;
@@ -67,7 +68,23 @@ void KernelSize::will_be_replaced() {
 }
 
 void KernelSize::tail_cleared(uint64_t end) {
-  if (min_ < std::min(end, read_end_)) cleared_end_ = read_end_;
+  if (min_ >= std::min(end, read_end_)) return;
+  cleared_end_ = read_end_;
+  if (last_ && max_ < read_end_) cleared_ = {max_, read_end_};
+}
+
+void KernelSize::cleared_page_dropped(uint64_t end) {
+  if (cleared_end_ != end) return;
+  cleared_end_ = 0;
+  cleared_ = {};
+}
+
+// A thread that has seen the new size may have stored into the page already.
+ByteRange KernelSize::cleared_in(uint64_t offset, std::string_view data) const {
+  if (!cleared_.overlaps({offset, offset + data.size()})) return {};
+  data = data.substr(0, cleared_.end - offset);
+  const uint64_t zeros_begin = offset + (data.find_last_not_of('\0') + 1);
+  return {std::max(cleared_.begin, zeros_begin), offset + data.size()};
 }
 
 void KernelSize::grows_during_read(uint64_t size, const KernelPages& pages) {

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "common/base/ids.h"
@@ -44,6 +45,8 @@ class KernelSize {
   // The kernel reads whole pages, so its last one may have data that other mounts have written past its size. Recent
   // kernels clear that data when they extend the file, or write the page back. Drop the page that ends here; 0: none.
   uint64_t cleared_end() const { return cleared_end_; }
+  // The end of this write-back of a mapping, if it has only the kernel's zeros in place of that data. Leave it out.
+  ByteRange cleared_in(uint64_t offset, std::string_view data) const;
   // Whether the mount's next process must drop the pages, because it will not know of such data.
   bool has_hidden_tail() const { return cleared_end_ != 0 || (min_ != 0 && read_end_ > min_); }
 
@@ -66,7 +69,7 @@ class KernelSize {
   // The size is about to grow, while a READ may hold the last page. If an answer has brought a new size, the kernel
   // waits for that READ, and then clears the page from that size on.
   void grows_during_read(uint64_t size, const KernelPages& pages);
-  void cleared_page_dropped(uint64_t end) { cleared_end_ = cleared_end_ == end ? 0 : cleared_end_; }
+  void cleared_page_dropped(uint64_t end);
   void pages_dropped() { read_end_ = 0; }
   void forgotten() { extending_ = std::exchange(*this, {}).extending_; }  // a notice is still under way
 
@@ -88,6 +91,7 @@ class KernelSize {
   LateAnswer late_;            // to a SETATTR or LINK; the kernel locks the file for both, so there is at most one
   uint64_t read_end_ = 0;      // the highest end of a READ past `min_`
   uint64_t cleared_end_ = 0;
+  ByteRange cleared_;  // the part of that page that was certainly past the size, until the page is read again
   TimePoint o_direct_failed_{};
   TimePoint rollback_until_{};
   bool has_o_direct_ = false;

@@ -157,12 +157,16 @@ Task<void> undo_open(Mount& mount, InodeId id, uint64_t handle, int flags) {
   co_await close_file(mount, id, handle, flags);
 }
 
-// Writes dirty pages of a mapping, except for parts that were read before a WRITE changed them.
+// Writes dirty pages of a mapping, except for parts that were read before a WRITE changed them, or that the kernel has
+// cleared.
 Task<Result<void>> write_stored(Mount& mount, InodeRef inode, uint64_t handle, ByteRange range, Buffer data,
                                 RequestId request) {
+  const ByteRange cleared = inode->size().cleared_in(range.begin, data.view());
   if (mount.throttle.is_on()) co_await mount.throttle.write_back(inode->id(), data.size());
   const MappingWatch::Write watched(mount.mappings, inode->id(), request);
-  for (const ByteRange& part : without(range, inode->traffic().read_too_early(range))) {
+  std::vector<ByteRange> outdated = inode->traffic().read_too_early(range);
+  if (cleared.begin < cleared.end) outdated.push_back(cleared);
+  for (const ByteRange& part : without(range, std::move(outdated))) {
     Buffer bytes = data.slice(part.begin - range.begin, part.end - part.begin);
     Result<void> written = co_await mount.file_system.write_pages(handle, part.begin, std::move(bytes), request);
     if (!written) co_return written;

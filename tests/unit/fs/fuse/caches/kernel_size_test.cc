@@ -55,6 +55,23 @@ TEST_F(KernelSizeTest, TheLastPageHasDataPastTheSizeUntilATruncation) {
   EXPECT_EQ(size_.cleared_end(), 0U);
 }
 
+TEST_F(KernelSizeTest, AWriteBackLeavesOutTheKernelsZerosUntilThePageIsReadAgain) {
+  const auto left_out = [this](const std::string& stored) {
+    const ByteRange range = size_.cleared_in(0, stored + std::string(4096 - stored.size(), '\0'));
+    return range.begin < range.end ? std::to_string(range.begin) + "-" + std::to_string(range.end) : "";
+  };
+  size_.read_answered(kFirstPage, 200);
+  size_.told(100, kPages);
+  EXPECT_EQ(left_out("x"), "");
+  size_.tail_cleared(kFileEnd);
+  size_.set(8192);
+  EXPECT_EQ(left_out("x"), "100-200");
+  EXPECT_EQ(left_out(std::string(150, 'x')), "150-200");
+  EXPECT_EQ(left_out(std::string(300, 'x')), "");
+  size_.read_answered(kFirstPage, 4096);
+  EXPECT_EQ(left_out("x"), "");
+}
+
 TEST_F(KernelSizeTest, AnAnswerWithAnotherSizeMayClearWhatALaterReadBrings) {
   for (const uint64_t told : {50, 150}) {
     KernelSize size = size_;
