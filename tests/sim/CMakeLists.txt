@@ -200,6 +200,8 @@ cairn_seeds_test(sim_lost_survivor_seed PROGRAM cairn_sim SEED 57400884 COUNT 1 
 cairn_seeds_test(sim_rebooted_disk_seed PROGRAM cairn_sim SEED 57400709 COUNT 1 ARGS --survival)
 # A disk fails whose chunk is also on another disk of the server.
 cairn_seeds_test(sim_duplicate_on_failed_disk_seed PROGRAM cairn_sim SEED 57404523 COUNT 1 ARGS --survival)
+# Repair puts a part on the first of two chunkservers while their stop is being checked.
+cairn_seeds_test(sim_repair_during_check_seed PROGRAM cairn_sim SEED 511090 COUNT 1 ARGS --survival)
 cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 2 ARGS --survival --twice)
 # An operator acts on the status, on df, and on the answers to stops, maintenances and drains.
 cairn_seeds_test(sim_operator_seeds PROGRAM cairn_sim SEED 1 COUNT 40 LONG 300 ARGS --survival --operator)

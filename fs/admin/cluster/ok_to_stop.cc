@@ -161,6 +161,9 @@ Task<Result<CheckStopReply>> ask_loss(RealWorld& world, std::vector<Address> mas
       last = page->last;
     }
   }
+  // Repair has moved a chunk between two pages, so that it was named, but not counted.
+  if (!loss.inodes.empty() && loss.unreadable + loss.unwritable == 0 && loss.takers_left >= loss.takers_needed)
+    loss.unwritable = 1;
   co_return loss;
 }
 

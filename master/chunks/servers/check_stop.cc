@@ -95,7 +95,7 @@ std::vector<ServerId> may_be_dropped(const ChunkRecord& chunk, const auto& is_up
 }
 
 // A chunk counts for the first of its servers that is `asked` about. That choice must not depend on which are up,
-// because this can change between two pages.
+// because this can change between two pages. Repair can change it too, so the other servers also name the chunk's file.
 void judge(const Machine& machine, const ChunkEntry& entry, const Servers& servers, const Writability& left,
            const CheckStopRequest& asked, CheckStopReply& reply) {
   const ChunkRecord& chunk = entry.chunk;
@@ -112,10 +112,11 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
            (replica.state == ReplicaState::kCurrent || !now.is_readable());
   };
   if (std::ranges::none_of(chunk.pieces(), stops)) return;
-  if (std::ranges::find_if(chunk.pieces(), is_asked)->server != asked.server) return;
-  if (is_grant_on_drained(chunk, servers.before) && std::ranges::all_of(chunk.replicas, is_asked)) ++reply.unreadable;
+  const uint64_t count = std::ranges::find_if(chunk.pieces(), is_asked)->server == asked.server ? 1 : 0;
+  if (is_grant_on_drained(chunk, servers.before) && std::ranges::all_of(chunk.replicas, is_asked))
+    reply.unreadable += count;
   if (chunk.refs == 0) return;
-  ++reply.chunks;
+  reply.chunks += count;
   const std::vector<ServerId> dropped = may_be_dropped(chunk, is_up, stays);
   const Redundancy after = chunk.redundancy([&](ServerId id) { return stays(id) && !contains(dropped, id); });
   const auto others = std::ranges::count_if(left.takers, [&](const ServerView* taker) {
@@ -127,9 +128,9 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
   // A complete chunk may lose all its spare parts: on three machines, each has two.
   const bool loses_last_spare = chunk.is_coded() && now.is_under_goal() && after.survivable_losses() == 0;
   if (suits_writers && !loses_last_spare) return;
-  ++(after.is_readable() ? reply.unwritable : reply.unreadable);
+  (after.is_readable() ? reply.unwritable : reply.unreadable) += count;
   if (has_left_its_owner(machine, entry)) {
-    ++reply.unnamed;
+    reply.unnamed += count;
   } else {
     name(reply.inodes, chunk.owner);
   }

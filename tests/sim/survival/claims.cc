@@ -168,6 +168,7 @@ Result<bool> Claims::ask_to_stop(const Numbers& stopping) {
     if (!reply) return reply.error();
     CHECK(reply->last);  // the chunks are few
     if (reply->unreadable + reply->unwritable > 0 || reply->takers_left < reply->takers_needed) return false;
+    if (!reply->inodes.empty()) return false;
   }
   return true;
 }
