@@ -33,9 +33,9 @@ class Scene {
     TimePoint returned_at{};
     TimePoint has_time_since{};  // its cached pages are current from then on; kNever: not known yet
     TimePoint timed_out_at{};
-    Duration patience{};         // calls that meet its last silence may fail after so long
-    bool may_lose = false;       // its session, in this round
-    uint64_t losses = 0;         // of sessions
+    Duration patience{};    // calls that meet its last silence may fail after so long
+    bool may_lose = false;  // its session, in this round
+    uint64_t losses = 0;    // of sessions
     uint64_t failed_write_backs = 0;
   };
   struct Call {
