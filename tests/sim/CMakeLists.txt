@@ -240,6 +240,8 @@ cairn_seeds_test(sim_kernel_sync_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 5
 cairn_seeds_test(sim_kernel_tail_seed PROGRAM cairn_sim SEED 420059 COUNT 1 ARGS --kernel --faults none)
 # A dirty last page is written back with the old size, just before the kernel applies a truncation that extends the file.
 cairn_seeds_test(sim_kernel_extension_seed PROGRAM cairn_sim SEED 510807 COUNT 1 ARGS --kernel)
+# The answer to utimensat extends a file whose last page is dirty, and has another mount's append.
+cairn_seeds_test(sim_kernel_extending_answer_seed PROGRAM cairn_sim SEED 520237 COUNT 1 ARGS --kernel)
 # The leader dies together with a mount, or while one is cut off or stopped.
 cairn_seeds_test(sim_elections_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --kernel --elections)
 # Their processes die at random messages, and are replaced.

@@ -147,7 +147,7 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
     view->valid_for = {};  // a recall may have passed
   }
   // The kernel truncates no page if it already has this size.
-  if (changes.size) inode->report(&KernelSize::tail_cleared, kFileEnd);
+  inode->report(&KernelSize::tail_cleared, changes.size ? kFileEnd : view->attributes.size);
   if (changes.size && reply.wanted()) inode->report(&KernelSize::set, view->attributes.size);
   // A truncation is exempt: a program that stores past the new end before the call returns races with itself.
   if (!changes.size && reply.wanted())
