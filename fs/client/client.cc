@@ -285,6 +285,12 @@ bool Client::keeps_lease(InodeId id) const {
 
 std::vector<HeldLease> Client::held_leases() {
   std::vector<HeldLease> held = leases.held();
+  // If a recall has overtaken the grant of its lease, this mount has the page slot without that lease.
+  for (const Inode* inode : files.written()) {
+    const auto place = std::ranges::lower_bound(held, inode->id(), {}, &HeldLease::inode);
+    const bool has_slot = leases.going(*inode) && inode->writer()->writes_in_page_slot();
+    if (has_slot && (place == held.end() || place->inode != inode->id())) held.insert(place, {.inode = inode->id()});
+  }
   for (HeldLease& lease : held) {
     const Inode* inode = inodes.find(lease.inode);
     const bool writes = takeover.has_writes(lease.inode) || (inode->writer() && inode->writer()->writes_in_page_slot());

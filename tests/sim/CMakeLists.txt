@@ -242,6 +242,8 @@ cairn_seeds_test(sim_kernel_tail_seed PROGRAM cairn_sim SEED 420059 COUNT 1 ARGS
 cairn_seeds_test(sim_kernel_extension_seed PROGRAM cairn_sim SEED 510807 COUNT 1 ARGS --kernel)
 # The answer to utimensat extends a file whose last page is dirty, and has another mount's append.
 cairn_seeds_test(sim_kernel_extending_answer_seed PROGRAM cairn_sim SEED 520237 COUNT 1 ARGS --kernel)
+# A mount has the page slot, but never got its lease, when the leader changes.
+cairn_seeds_test(sim_kernel_slot_without_lease_seed PROGRAM cairn_sim SEED 522735 COUNT 1 ARGS --kernel)
 # The leader dies together with a mount, or while one is cut off or stopped.
 cairn_seeds_test(sim_elections_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --kernel --elections)
 # Their processes die at random messages, and are replaced.

@@ -238,6 +238,7 @@ std::vector<HeldLease> LeaseKeeper::held() {
   std::vector<HeldLease> all;
   all.reserve(count_);
   reporting_ = true;
+  ++reports_;
   inodes_.each([this, &all](Inode& inode) {
     HeldState& held = inode.lease;
     // Leases in doubt are left out, because another session may have them by now. told() drops them.

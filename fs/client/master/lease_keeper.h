@@ -109,6 +109,7 @@ class LeaseKeeper {
 
   // All leases, for the report to a new leader. When told() is called, they belong to its term.
   std::vector<HeldLease> held();
+  uint64_t reports() const { return reports_; }  // the calls of held()
   void told(uint64_t term);
   // Fetches the recalls that have been missed. False: no answer.
   Task<bool> catch_up();
@@ -166,6 +167,7 @@ class LeaseKeeper {
   std::function<std::vector<InodeId>(InodeId)> inodes_in_;
   bool stopping_ = false;
   bool reporting_ = false;  // between held() and told()
+  uint64_t reports_ = 0;
 
   Uses uses_;  // leases that are not being returned
   size_t count_ = 0;

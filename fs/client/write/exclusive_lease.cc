@@ -94,6 +94,7 @@ Task<Result<void>> ExclusiveLease::take_for_pages(TimePoint until, WriteErrors::
 // Other sessions that are being recalled may have dirty pages of the same chunk, so only one writes at a time.
 Task<Result<void>> ExclusiveLease::ask_for_page_slot(TimePoint until) {
   uint64_t recall = leases_.newest_recall(inode_);
+  const uint64_t reports = leases_.reports();
   WriteLeaseRequest request{.inode = inode_.id(), .renew = true};
   auto reply = co_await shared_.master.ask_until(request, until);
   if (!reply && !reply.failed_with(ErrorCode::kWait)) co_return reply.error();
@@ -103,7 +104,7 @@ Task<Result<void>> ExclusiveLease::ask_for_page_slot(TimePoint until) {
   leases_.tell_news();
   if (!reply || recall != leases_.newest_recall(inode_)) co_return Result<void>();
   co_await changes_.heard(reply->attributes, reply->lease);
-  slot_recall_ = recall;
+  if (reports == leases_.reports()) slot_recall_ = recall;  // otherwise a new leader may not know of the slot
   co_return Result<void>();
 }
 
