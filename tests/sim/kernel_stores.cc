@@ -87,6 +87,11 @@ Task<void> KernelRun::do_store(Worker& worker) {
   may_touch(call, *history);
   SimKernel& vfs = *kernel(worker.mount);
   const uint64_t put_away = SimKernel::put_away(file);
+  // Many notifications may wait for such a write. The mount then sends no notices of sizes (docs/limits.md).
+  const bool is_crowded = std::ranges::any_of(calls_, [&](const auto& other) {
+    const Call& one = *other.second;
+    return one.mount == worker.mount && one.what.starts_with("write") && now() > one.begin + std::chrono::seconds(1);
+  });
   const int stored =
       co_await vfs.store(file, cells.offset(), cells_of(write, cells.offset(), cells.bytes()), asks_size);
   int error = stored == EFAULT ? 0 : stored;
@@ -95,7 +100,7 @@ Task<void> KernelRun::do_store(Worker& worker) {
   // may it after a truncation that has undone growth, because the mount then relies on an answer.
   const bool truncates = history->truncating.contains(worker.mount) ||
                          (SimKernel::has_undone_growth(file) && SimKernel::put_away(file) != put_away);
-  const bool knows_size = asks_size && !history->mode_changed && !truncates;
+  const bool knows_size = asks_size && !history->mode_changed && !truncates && !is_crowded;
   if (stored == EFAULT && knows_size && !history->lost && !call->may_be_old &&
       !history->size.may_be(size_since(*call), now(), is_shorter))
     fail(fmt::format("call {} ({}) gets SIGBUS;{}", call->number, call->what, history->size.describe()));
