@@ -215,6 +215,9 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
     reply.sessions = static_cast<uint32_t>(mounts.less.size());
     std::ranges::move(mounts.more, std::back_inserter(mounts.less));
     co_await recalls_.take_back(std::move(mounts.less), core_.world().clock().now() + kForgetWait);
+  } else {
+    const Result<void> leads = co_await core_.log().read_barrier();
+    if (!leads) co_return leads.error();
   }
   const std::shared_ptr<const ExportRules> now = core_.machine().exports();
   auto ask = [rules = now ? *now : ExportRules{open_to_all()}](Machine& machine) {
