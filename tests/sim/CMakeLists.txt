@@ -173,6 +173,8 @@ cairn_seeds_test(sim_create_before_export_seed PROGRAM cairn_sim SEED 91005008 C
 cairn_seeds_test(sim_lease_after_export_seed PROGRAM cairn_sim SEED 91005499 COUNT 1 ARGS --trees --rules)
 # A leader that was stopped is asked for the list of exports.
 cairn_seeds_test(sim_exports_of_old_leader_seed PROGRAM cairn_sim SEED 92020022 COUNT 1 ARGS --trees --rules)
+# A write waits through a silence, during which the first quota is set.
+cairn_seeds_test(sim_write_before_quota_seed PROGRAM cairn_sim SEED 92020915 COUNT 1 ARGS --trees --rules)
 # A mount reports the exclusive lease of a file in the trash to a new leader.
 cairn_seeds_test(sim_lease_in_trash_seed PROGRAM cairn_sim SEED 91004966 COUNT 1 ARGS --trees --rules)
 # A sync of the whole mount failed because of a closed file that had just been replaced.

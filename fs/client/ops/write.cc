@@ -38,10 +38,16 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
   if (!admitted) co_return admitted.error();
   Result<uint64_t> at = 0;
   const StillWanted allowed = [&] { return client.handles.may_change(id, FileLosses::Call::kWrite, wanted, unseen); };
-  if (client.gate.is_open() && !client.escrow.any_limits()) {
+  bool is_free = client.gate.is_open() && !client.escrow.any_limits();
+  if (is_free) {
     const ChangeGate::Inside inside(client.gate);
-    at = co_await writer.write(offset, std::move(data), allowed, request);
-  } else {
+    const StillWanted still_free = [&] {  // the first quota does not wait for a silent mount
+      is_free = !client.escrow.any_limits();
+      return is_free && allowed();
+    };
+    at = co_await writer.write(offset, data, still_free, request);
+  }
+  if (!is_free) {
     auto end = [&](uint64_t size) { return offset.value_or(size) + data.size(); };
     auto write = [&](const StillWanted& paid) { return writer.write(offset, data, paid, request); };
     at = co_await client.charges.change_content(inode, end, allowed, write);
