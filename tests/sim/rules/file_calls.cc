@@ -57,6 +57,11 @@ Verdict FileCalls::content_verdict(const Call& call, const File& file, size_t ce
   for (const uint64_t place : file.history.possible(kPlace)) {
     if (place == 0) {  // no rule applies to a removed file that is still open
       verdict.may_pass = true;
+      // Unless its directory is gone, too: then any read-only export counts (docs/limits.md).
+      for (size_t other = 0; other < kFirstInner; ++other) {
+        if (scene_.rules.now().refusals(call.mount, other, Need::kChange).contains(ErrorCode::kReadOnly))
+          verdict.refusals.insert(ErrorCode::kReadOnly);
+      }
       continue;
     }
     for (const Rules* rules : scene_.rules.since(call.rules_mark)) {
