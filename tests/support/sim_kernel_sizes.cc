@@ -109,8 +109,7 @@ Task<int> SimKernel::truncate_in_open(FilePtr file) {
   const RwLock::Hold lock = co_await RwLock::exclusive(inode->lock);
   const bool hides_growth = inode->size != 0 && world_.clock().now() < inode->attributes_until;
   if (hides_growth && settings_.on_known_gap) settings_.on_known_gap(inode->number);
-  inode->size = 0;
-  inode->growth_undone = inode->grown_to > 0;
+  inode->growth_undone = std::exchange(inode->size, 0) > 0 || inode->grown_to > 0;
   co_await truncate_pages(inode, 0);
   co_return 0;
 }
