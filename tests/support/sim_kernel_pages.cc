@@ -72,7 +72,11 @@ Task<void> SimKernel::truncate_page(InodePtr inode, PagePtr page, uint64_t begin
 
 // For a call that extends the file from `size`, and leaves a hole up to `end`.
 Task<void> SimKernel::clear_tail(InodePtr inode, uint64_t size, uint64_t end) {
-  if (settings_.clears_tail && size < end) co_await truncate_pages(inode, size, end);
+  if (!settings_.clears_tail || size >= end) co_return;
+  const uint64_t before = inode->size;
+  co_await truncate_pages(inode, size, end);
+  // A notice has raised the size while a READ held the page, so the zeros are inside the file.
+  if (inode->size > before && settings_.on_known_gap) settings_.on_known_gap(inode->number);
 }
 
 // invalidate_inode_pages2_range(): in ascending order, in a single pass.
