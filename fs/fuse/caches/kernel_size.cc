@@ -70,7 +70,7 @@ void KernelSize::will_be_replaced() {
 void KernelSize::tail_cleared(uint64_t end) {
   if (min_ >= std::min(end, read_end_)) return;
   cleared_end_ = read_end_;
-  if (last_ && max_ < read_end_) cleared_ = {max_, read_end_};
+  if (last_ && max_ < read_end_ && cleared_.end == 0) cleared_ = {max_, read_end_};
 }
 
 void KernelSize::cleared_page_dropped(uint64_t end) {

@@ -64,7 +64,8 @@ TEST_F(KernelSizeTest, AWriteBackLeavesOutTheKernelsZerosUntilThePageIsReadAgain
   size_.told(100, kPages);
   EXPECT_EQ(left_out("x"), "");
   size_.tail_cleared(kFileEnd);
-  size_.set(8192);
+  size_.set(150);
+  size_.write_arrived({0, 150}, true, kPages);  // the kernel has cleared the page before it got that size
   EXPECT_EQ(left_out("x"), "100-200");
   EXPECT_EQ(left_out(std::string(150, 'x')), "150-200");
   EXPECT_EQ(left_out(std::string(300, 'x')), "");
