@@ -57,10 +57,12 @@ Verdict FileCalls::content_verdict(const Call& call, const File& file, size_t ce
   for (const uint64_t place : file.history.possible(kPlace)) {
     if (place == 0) {  // no rule applies to a removed file that is still open
       verdict.may_pass = true;
-      // Unless its directory is gone, too: then any read-only export counts (docs/limits.md).
+      // Unless its directory is gone, too: then any of the mount's exports may count (docs/limits.md).
       for (size_t other = 0; other < kFirstInner; ++other) {
-        if (scene_.rules.now().refusals(call.mount, other, Need::kChange).contains(ErrorCode::kReadOnly))
-          verdict.refusals.insert(ErrorCode::kReadOnly);
+        const Refusals refusals = scene_.rules.now().refusals(call.mount, other, Need::kOverwrite);
+        for (const ErrorCode code : {ErrorCode::kReadOnly, ErrorCode::kAccess}) {
+          if (refusals.contains(code)) verdict.refusals.insert(code);
+        }
       }
       continue;
     }
