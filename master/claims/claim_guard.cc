@@ -1,6 +1,7 @@
 #include "master/claims/claim_guard.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "common/namespace/operations.h"
@@ -147,20 +148,24 @@ Task<Result<void>> ClaimGuard::enforce(SessionId session, InodeId claimed, const
   const InodeId from = reply->parent.inode, to = reply->new_parent.inode;
   const InodeId moved = is_moved_directory(reply->attributes) ? reply->attributes.inode : InodeId();
   const InodeId exchanged = is_moved_directory(reply->replaced) ? reply->replaced.inode : InodeId();
-  Result<InodeId> top = claimed;
+  using Tops = std::array<InodeId, 2>;
+  Result<Tops> tops = Tops{claimed};
   if (from && to && from != to && (moved || exchanged)) {
-    auto ask = [=](const RecordReader& records) -> Result<InodeId> {
-      const bool was_claimed = nearest_claim(records, {}, from).has_value();
-      if (was_claimed == nearest_claim(records, {}, to).has_value()) return InodeId();
-      return was_claimed ? exchanged : moved;
+    // Both directories can have claims of different mounts, if one was taken just after the move.
+    auto ask = [=](const RecordReader& records) -> Result<Tops> {
+      const std::optional<ClaimInfo> was = nearest_claim(records, {}, from), is = nearest_claim(records, {}, to);
+      if (was && is && was->host == is->host && was->mountpoint == is->mountpoint) return Tops{};
+      return Tops{is ? moved : InodeId(), was ? exchanged : InodeId()};
     };
-    top = core_.machine().read(ReadMode::kMemoryOnly, ask);
+    tops = core_.machine().read(ReadMode::kMemoryOnly, ask);
     auto ask_disk = [ask](Machine& machine) { return machine.read(ReadMode::kMayBlock, ask); };
-    if (top.failed_with(ErrorCode::kNotCached)) top = co_await core_.read_blocking(std::move(ask_disk));
+    if (tops.failed_with(ErrorCode::kNotCached)) tops = co_await core_.read_blocking(std::move(ask_disk));
   }
-  if (!top) co_return top.error();
+  if (!tops) co_return tops.error();
   Result<void> done;
-  if (*top) done = co_await recall_others(session, *top, deadline);
+  for (const InodeId top : *tops) {
+    if (done && top) done = co_await recall_others(session, top, deadline);
+  }
   co_return done;
 }
 

@@ -175,6 +175,8 @@ cairn_seeds_test(sim_lease_after_export_seed PROGRAM cairn_sim SEED 91005499 COU
 cairn_seeds_test(sim_exports_of_old_leader_seed PROGRAM cairn_sim SEED 92020022 COUNT 1 ARGS --trees --rules)
 # A write waits through a silence, during which the first quota is set.
 cairn_seeds_test(sim_write_before_quota_seed PROGRAM cairn_sim SEED 92020915 COUNT 1 ARGS --trees --rules)
+# A directory moves into a claimed tree, and another mount claims its previous one at that moment.
+cairn_seeds_test(sim_claim_after_move_seed PROGRAM cairn_sim SEED 92030603 COUNT 1 ARGS --trees --rules)
 # A mount reports the exclusive lease of a file in the trash to a new leader.
 cairn_seeds_test(sim_lease_in_trash_seed PROGRAM cairn_sim SEED 91004966 COUNT 1 ARGS --trees --rules)
 # A sync of the whole mount failed because of a closed file that had just been replaced.
