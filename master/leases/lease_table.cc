@@ -254,12 +254,14 @@ LeaseTable::Answered LeaseTable::answered(SessionId session, const RecallAnswer&
   }
   bool exclusive = known->exclusive.contains(recall.inode);
   bool goes = answer.returned || recall.kind == RecallKind::kContent || recall.kind == RecallKind::kExclusive;
+  // The session may write pages during its other recall, whose change may have given up. Later changes must wait.
+  const bool is_gone = goes && !asked_for_all(session, recall.inode);
   if (recall.kind == RecallKind::kGiveBack) {
     known->asked_to_give = false;
   } else if (exclusive && (goes || recall.kind == RecallKind::kReader)) {
     end_exclusive(*known, recall.inode);
-    if (!goes) add_shared(*known, recall.inode);
-  } else if (goes) {
+    if (!is_gone) add_shared(*known, recall.inode);
+  } else if (is_gone) {
     remove_shared(*known, recall.inode);
   }
   drop_if_unused(*known);

@@ -136,7 +136,10 @@ void RandomLeases::answer() {
   InodeId what = asked.recall.inode;
   bool writes = model_.exclusive.contains(what) && model_.exclusive[what] == asked.session;
   if (returned || asked.recall.kind == RecallKind::kContent || asked.recall.kind == RecallKind::kExclusive) {
-    lose(asked.session, what);
+    const bool stays =
+        table_.asked_for_all(asked.session, what) && (writes || model_.shared[what].contains(asked.session));
+    if (writes || !stays) lose(asked.session, what);
+    if (stays) model_.shared[what].insert(asked.session);
   } else if (asked.recall.kind == RecallKind::kReader && writes) {
     lose(asked.session, what);
     model_.shared[what].insert(asked.session);
