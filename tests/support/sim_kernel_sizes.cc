@@ -28,8 +28,11 @@ Task<int> SimKernel::set_locked(InodePtr inode, fuse_setattr_in what, uint32_t l
     inode->size_unstable = true;
   }
   const uint64_t version = version_;
+  bool had_last_page = false;
   const auto answered = [&](int, std::string_view) {
     if (truncates) inode->grown_to = 0;
+    const auto last = inode->pages.find(sim_page_of(inode->size));
+    had_last_page = last != inode->pages.end() && last->second->up_to_date;
   };
   const Answer answer = co_await ask(FUSE_SETATTR, inode->number, bytes_of(what), answered, caller_of(look));
   if (std::exchange(inode->no_write, false)) inode->moved.notify_all();
@@ -40,6 +43,8 @@ Task<int> SimKernel::set_locked(InodePtr inode, fuse_setattr_in what, uint32_t l
     const uint64_t before = std::exchange(inode->size, out.attr.size);
     inode->growth_undone = truncates && inode->grown_to > inode->size;
     if (!inode->directory() && before != out.attr.size) {
+      const bool is_read_since = !had_last_page && before < out.attr.size && inode->pages.contains(sim_page_of(before));
+      if (is_read_since && settings_.clears_tail && settings_.on_known_gap) settings_.on_known_gap(inode->number);
       co_await clear_tail(inode, before, out.attr.size);
       co_await truncate_pages(inode, out.attr.size);
       co_await drop_pages(inode, 0, UINT64_MAX);
