@@ -124,13 +124,13 @@ void Beliefs::believe_df() {
   if (*free_bytes <= kFilledBytesMax && history_.wait_for_leader()) fill(directory, *free_bytes, "although " + answer);
 }
 
-// `df` assumes the best placement, and counts the space that new chunks leave unused. So somewhat less must fit.
+// `df` assumes the best placement and no repair, and counts the space that new chunks leave unused. So less must fit.
 // Chunkservers with all the promised space take one copy each, so only the others share the unused space.
 void Beliefs::fill(InodeId directory, uint64_t promised_bytes, const std::string& after) {
   const size_t copies = scene_.min_copies_of(directory);
   const size_t roomy = std::min(scene_.takers(promised_bytes).size(), copies - 1);
   const uint64_t unused_bytes = kUnusedBytes * (scene_.takers(kUnusedBytes).size() - roomy) / (copies - roomy);
-  const uint64_t count = (promised_bytes - std::min(promised_bytes, unused_bytes)) * 3 / 4 / kMiB;
+  const uint64_t count = (promised_bytes - std::min(promised_bytes, unused_bytes)) * 2 / 3 / kMiB;
   std::set<InodeId> files;
   while (scene_.ok() && files.size() < count) {
     const Result<std::string> written = scene_.files.create(directory, kMiB);
