@@ -475,7 +475,10 @@ Task<Result<void>> Chunks::recover_range(SessionId writer, InodeId inode, uint64
     if (part.chunk.state == ChunkState::kSealed || part.chunk.session == writer) continue;
     // The caller will try again, and must not find this attempt still running.
     if (parts.room.now() >= deadline) co_return Error(ErrorCode::kTimeout, "sealing the file's chunks took too long");
-    Result<void> recovered = co_await parts.raises.recover(part.id);
+    const ChunkLock lock = co_await parts.room.lock(part.id);
+    const Result<ChunkRecord> locked = co_await parts.room.record(part.id);
+    if (writer && locked && locked->session == writer) continue;  // it has opened the chunk meanwhile
+    Result<void> recovered = co_await parts.raises.recover_locked(part.id);
     if (!recovered) co_return recovered;
   }
   co_return Result<void>();

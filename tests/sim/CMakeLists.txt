@@ -252,6 +252,8 @@ cairn_seeds_test(sim_kernel_extending_answer_seed PROGRAM cairn_sim SEED 520237 
 cairn_seeds_test(sim_kernel_slot_without_lease_seed PROGRAM cairn_sim SEED 522735 COUNT 1 ARGS --kernel)
 # A mount writes pages during the recall of a change that has timed out, after it has answered an earlier one.
 cairn_seeds_test(sim_kernel_second_recall_seed PROGRAM cairn_sim SEED 532975 COUNT 1 ARGS --kernel)
+# A mount opens a chunk for its stores while its own clone waits to seal that chunk.
+cairn_seeds_test(sim_kernel_store_during_clone_seed PROGRAM cairn_sim SEED 551692 COUNT 1 ARGS --kernel)
 # The leader dies together with a mount, or while one is cut off or stopped.
 cairn_seeds_test(sim_elections_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --kernel --elections)
 # Their processes die at random messages, and are replaced.
