@@ -277,6 +277,11 @@ bool LeaseTable::asked_for_all(SessionId session, InodeId inode) const {
          });
 }
 
+bool LeaseTable::may_be_written(InodeId inode) const {
+  return exclusive_.contains(inode) ||
+         std::ranges::any_of(sharers_of(inode), [&](SessionId holder) { return asked_for_all(holder, inode); });
+}
+
 size_t LeaseTable::pending(ChangeId change) const {
   auto found = changes_.find(change);
   return found == changes_.end() ? 0 : found->second.pending;

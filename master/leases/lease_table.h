@@ -112,11 +112,14 @@ class LeaseTable {
     bool known = false;     // if false, no such recall is pending: the answer is late or repeated, and is ignored
     ChangeId complete = 0;  // a change for which this was the last missing answer
   };
+  // A session keeps a shared lease until it has answered its last recall of the whole lease.
   Answered answered(SessionId session, const RecallAnswer& answer);
   // The session has an unanswered recall of this inode.
   bool recalled(SessionId session, InodeId inode) const { return oldest_pending(session, inode) != 0; }
   // The same, but only for recalls of the whole lease (kContent, kExclusive).
   bool asked_for_all(SessionId session, InodeId inode) const;
+  // A session has the exclusive lease, or may write dirty pages before it answers a recall.
+  bool may_be_written(InodeId inode) const;
   // The number of unanswered recalls of this change.
   size_t pending(ChangeId change) const;
   // No other change of this inode is under way, so that the exclusive lease can be granted.

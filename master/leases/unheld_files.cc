@@ -3,7 +3,7 @@
 namespace cairn {
 
 uint64_t UnheldFiles::unheld_since(InodeId inode, uint64_t now_ms) {
-  if (leases_.exclusive_holder(inode)) {
+  if (leases_.may_be_written(inode)) {
     taken(inode);
     return now_ms;
   }

@@ -1,8 +1,8 @@
-// UnheldFiles: measures for how long no session has held a file exclusively. IdleChunks (master/chunks) uses it to
+// UnheldFiles: measures for how long no session has been able to write a file. IdleChunks (master/chunks) uses it to
 // seal chunks that a live session has left unsealed.
 //
 // Pure: time (milliseconds of the leader's boot clock) is an argument. Loop thread only. Bounded: a file is forgotten
-// a minute after unheld_since() last found it without an exclusive holder.
+// a minute after unheld_since() last found it without a possible writer.
 #pragma once
 
 #include <cstddef>
@@ -27,8 +27,8 @@ class UnheldFiles {
   // If not, the session may have exclusive leases that this leader does not know.
   bool has_reported(SessionId session) const { return has_reported_(session); }
 
-  // Returns the start of the measurement: the first call that found the file without an exclusive holder. Returns
-  // now_ms while a session holds the file exclusively, and for further files while `watched_max` files are watched.
+  // Returns the start of the measurement: the first call that found the file without a possible writer. Returns
+  // now_ms while a session may write the file, and for further files while `watched_max` files are watched.
   uint64_t unheld_since(InodeId inode, uint64_t now_ms);
   // Restarts the measurement. Call this whenever a session may begin to write: its lease may end before
   // unheld_since() sees it.

@@ -267,6 +267,8 @@ cairn_seeds_test(sim_unanswered_open_seed PROGRAM cairn_sim SEED 500121 COUNT 1 
 cairn_seeds_test(sim_silence_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --silence)
 # Hard mounts, with long outages of all masters or all chunkservers.
 cairn_seeds_test(sim_hard_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 100 ARGS --kernel --hard)
+# Pages that a recall writes back wait for more than a minute for chunkservers.
+cairn_seeds_test(sim_hard_recalled_pages_seed PROGRAM cairn_sim SEED 540796 COUNT 1 ARGS --kernel --hard)
 cairn_seeds_test(sim_hard_restarts_seeds PROGRAM cairn_sim SEED 1001 COUNT 5 LONG 40 ARGS --kernel --hard --restarts)
 cairn_seeds_test(sim_kernel_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --kernel --twice)
 cairn_seeds_test(sim_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --twice)

@@ -2,10 +2,10 @@
 // the last close could not seal (a version bump was pending), or the writer has given up the chunk.
 //
 // This is like the recovery after a dead writer, and safe for this reason: a session with unwritten data holds the
-// file's exclusive lease until the data is durable and committed. If no session has held the lease for
-// kIdleChunkSealMs, there is no such data. A writer that returns later has given up its chunks after half of that time
-// without a lease (kWriterKeepsChunksMs), so it opens them again, under a new version. Both times begin at the end of
-// the same lease. Each side uses its own clock, and the lease ends on the writer's clock first, or at the same time.
+// file's exclusive lease, or leaves its recall unanswered, until the data is durable and committed. If no session has
+// done either for kIdleChunkSealMs, there is no such data. A writer that returns later has given up its chunks after
+// half of that time without a lease (kWriterKeepsChunksMs), so it opens them again, under a new version. Each side uses
+// its own clock. The writer's time begins first, or at the same moment.
 //
 // Event-loop thread only.
 #pragma once
@@ -21,7 +21,7 @@ namespace cairn {
 
 class IdleChunks {
  public:
-  // `unheld` knows since when each file has had no exclusive lease.
+  // `unheld` knows since when each file has had no possible writer.
   IdleChunks(ChunkRoom& room, Raises& raises, UnheldFiles& unheld)
       : room_(room), raises_(raises), unheld_(unheld), tasks_(room.make_tasks()) {}
   // Call this once, when the term begins.

@@ -64,6 +64,20 @@ TEST(UnheldFiles, BeginsAgainAfterALeaseThatANewLeaderHasLearnedOfLate) {
   EXPECT_EQ(unheld.unheld_since(kFile, 20'000), 20'000u);
 }
 
+TEST(UnheldFiles, WaitsForAMountThatMayWritePagesDuringARecall) {
+  LeaseTable table;
+  table.begin_term(1);
+  UnheldFiles unheld(table, nullptr);
+  ASSERT_TRUE(table.reclaim(kAnna, {{.inode = kFile}}));
+  EXPECT_EQ(unheld.unheld_since(kFile, 1000), 1000u);
+  const std::optional<LeaseTable::Asked> asked = table.take_back(kAnna, kFile);
+  ASSERT_TRUE(asked);
+  EXPECT_EQ(unheld.unheld_since(kFile, 70'000), 70'000u);
+  table.answered(kAnna, {.sequence = asked->recall.sequence});
+  EXPECT_EQ(unheld.unheld_since(kFile, 80'000), 80'000u);
+  EXPECT_EQ(unheld.unheld_since(kFile, 90'000), 80'000u);
+}
+
 TEST(UnheldFiles, ForgetsWhatNobodyAsksAbout) {
   LeaseTable table;
   UnheldFiles unheld(table, nullptr, 1);
