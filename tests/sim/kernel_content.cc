@@ -128,6 +128,7 @@ Task<void> KernelRun::do_append(Worker& worker) {
   if (cells.end() > kFileCells) co_return;
   appends.end = cells.end();
   const CallPtr call = begin_content(worker, file, fmt::format("append {}", appends.write), cells, Way::kDirect);
+  call->appends_bytes = cells.bytes();
   for (uint64_t cell = cells.first; cell < cells.end(); ++cell)
     change(call, history->cell(cell), appends.write);
   grow(call, *history, cells);

@@ -44,6 +44,7 @@ bool KernelRun::end(const CallPtr& call, int error, std::initializer_list<int> r
   for (const auto& [number, other] : calls_) {
     if (call->restores_size && other->mount == call->mount)
       other->restored_from = std::min(other->restored_from, call->begin);
+    if (other->mount == call->mount) other->appended_beside += call->appends_bytes;
     horizon = std::min({horizon, other->begin, other->restored_from});
   }
   if (error == 0) names_changed(call);
@@ -139,13 +140,13 @@ void KernelRun::seen_end(const CallPtr& call, FileHistory& file, uint64_t end, b
   if (file.size.may_be(ends ? size_since(*call) : call->begin, now(), fits)) return;
   // A concurrent truncation: the read found some pages from before it, then none. Local disks behave the same, because
   // read(2) does not guarantee a consistent result.
-  auto longer = [&](uint64_t one) { return one >= end; };
+  // The kernel adds its mount's appends to the size that it has cached, so the read may also end inside one of them.
+  uint64_t appended = call->appended_beside;
+  for (const auto& [number, other] : calls_)
+    appended += other->mount == call->mount ? other->appends_bytes : 0;
+  auto longer = [&](uint64_t one) { return one + appended >= end; };
   auto shorter = [&](uint64_t one) { return one <= end; };
-  // Likewise, it may return a part of an append on its own mount, because the kernel only guesses where that ends.
-  const bool is_appending = std::ranges::any_of(calls_, [&](const auto& other) {
-    return other.second->mount == call->mount && other.second->what.starts_with("append");
-  });
-  bool torn = ends && (end % kSimPageBytes == 0 || is_appending) && file.size.may_be(call->begin, now(), longer) &&
+  bool torn = ends && (end % kSimPageBytes == 0 || appended > 0) && file.size.may_be(call->begin, now(), longer) &&
               file.size.may_be(call->begin, now(), shorter);
   if (torn) return;
   fail(fmt::format("call {} ({}) finds the end of inode {} {} {};{}", call->number, call->what, file.inode,

@@ -64,6 +64,8 @@ class KernelRun {
     // After chmod, utime and link, the kernel takes the size of the reply, however late that is (docs/limits.md).
     bool restores_size = false;
     TimePoint restored_from = kNever;  // the earliest begin of such a call that has ended during this one
+    uint64_t appends_bytes = 0;
+    uint64_t appended_beside = 0;  // bytes of the appends on its mount that have ended during this call
     std::vector<Change> changes;
     std::vector<std::function<void()>> after;  // run when the call has ended
     uint64_t file = 0;                         // the open file through which it would report lost data; 0: none
