@@ -46,7 +46,7 @@ class ExportGate {
     bool is_for_write_lease = false;
   };
   template <class Request>
-  Access access_for(const Request& request, const RpcRequest& rpc) {
+  Access access_for(Request& request, const RpcRequest& rpc) {
     Access access{.client = rights_.restricted(*rpc.connection),
                   .session = request.session,
                   .connection = rpc.connection,
