@@ -58,19 +58,13 @@ Task<void> MetaLeases::keep_synced_data(SessionId session, InodeId inode) {
   if (file && file->writer_ahead && is_writer()) (void)co_await chunks_.recover_end(*file, is_writer);
 }
 
-// A session may write pages of a mapping while its whole lease is being recalled.
-bool MetaLeases::has_writer(InodeId inode) const {
-  return std::ranges::any_of(leases_.holders(inode), [&](const LeaseTable::Holder& holder) {
-    return holder.exclusive || leases_.asked_for_all(holder.session, inode);
-  });
-}
-
 // A live session has left a file behind if its last commit was refused. Recovery only handles dead sessions.
 Task<Result<void>> MetaLeases::recover_left_end(InodeId inode) {
   Result<Attributes> file = core_.machine().get_attributes(inode, ReadMode::kMemoryOnly);
   if (!file) file = co_await attributes_of(inode);
   if (!file || !is_behind(*file)) co_return Result<void>();
-  Result<void> recovered = co_await chunks_.recover_end(*file, [this, inode] { return !has_writer(inode); });
+  Result<void> recovered =
+      co_await chunks_.recover_end(*file, [this, inode] { return !leases_.may_be_written(inode); });
   co_return recovered;
 }
 

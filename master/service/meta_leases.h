@@ -57,7 +57,6 @@ class MetaLeases {
   Task<Result<Attributes>> attributes_of(InodeId inode);
 
  private:
-  bool has_writer(InodeId inode) const;
   Task<Result<void>> recover_left_end(InodeId inode);
   // Like wait_recovered(), for a reader. False if this is not possible now: all chunkservers that have the data may be
   // down.
