@@ -3,8 +3,9 @@
 
   many_files.py --files 10000000 [--servers 1000] [--memory MB] [--steps reboot,lookups,...]
 
-The steps are census, reboot, lookups, reports, fsck, changes and backup. Each begins with cold caches. Needs a
-build with -DCAIRN_BENCHMARKS=ON, and root for --memory. Uses the ports from 20000 on, one for each server.
+The steps are census, reboot, lookups, reports, fsck, changes and backup. Each begins with cold caches. The step age
+runs only on request: it measures after --changes random changes. Needs a build with -DCAIRN_BENCHMARKS=ON, and root
+for --memory. Uses the ports from 20000 on, one for each server.
 """
 
 import argparse
@@ -20,6 +21,8 @@ from typing import Iterator
 from processes import Watch, cpu_seconds, evict, free_port, memory_group, next_line, running, wait_for
 
 ROOT = Path(__file__).resolve().parents[2]
+CHANGES = ("create", "chmod")
+AGEING_ROUNDS = 10
 
 
 def say(step: str, **figures: object) -> None:
@@ -137,9 +140,24 @@ class Bench:
 
     def changes(self) -> None:
         with self.master() as master, Watch(master.pid) as watch:
-            for kind in ("create", "chmod"):
+            for kind in CHANGES:
                 say(kind, **self.requests(kind, "--in-flight=256", f"--seconds={self.arguments.seconds}"),
                     memory_mb=watch.most_mb)
+
+    def age(self) -> None:
+        """Generated tables do not overlap. After these changes, LevelDB has several levels, and merges them during the measurement."""
+        each = self.arguments.changes // (2 * AGEING_ROUNDS)
+        with self.master() as master, Watch(master.pid) as watch:
+            for number in range(1, AGEING_ROUNDS + 1):
+                rates = {kind: self.requests(kind, "--in-flight=256", "--seconds=1e6", f"--count={each}")["per_second"] for kind in CHANGES}
+                say("ageing", changes=2 * each * number, **rates, free_gb=shutil.disk_usage(self.folder).free / 1e9)
+            for kind in CHANGES:
+                # Followers would elect another leader if the event loop paused for the election timeout.
+                with self.load("status", "--per-second=50", f"--seconds={self.arguments.seconds}") as probe:
+                    figures = self.requests(kind, "--in-flight=256", f"--seconds={self.arguments.seconds}")
+                    say(f"aged_{kind}", **figures, loop_pause_ms=next_line(probe)["max_ms"], memory_mb=watch.most_mb)
+            used = subprocess.check_output(["du", "-sb", self.folder], text=True).split()[0]
+            say("aged_lookups", **self.requests("lookup", "--seconds=10"), directory_gb=int(used) / 1e9)
 
     def backup(self) -> None:
         """The short interval makes backups of the log follow the dump at any size."""
@@ -177,6 +195,7 @@ def main() -> None:
     parser.add_argument("--servers", type=int, default=1000)
     parser.add_argument("--memory", type=int, help="limit for the master and its page cache, in MB")
     parser.add_argument("--seconds", type=int, default=15, help="for each kind of change")
+    parser.add_argument("--changes", type=int, default=10**7, help="for the step age: half create a file, and half are chmod")
     parser.add_argument("--steps", default="census,reboot,lookups,reports,fsck,changes,backup")
     arguments = parser.parse_args()
     arguments.dir.mkdir()

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Measure three masters with TLS and thousands of played mounts. Prints a line of JSON for each step.
 
-  many_mounts.py [--idle 10000] [--failover 1000] [--rounds 5] [--pause 12] [--programs DIR]
+  many_mounts.py [--idle 10000] [--failover 1000] [--servers 0] [--rounds 5] [--pause 12] [--programs DIR]
 
-The mounts that write are real ones. Needs root, /dev/fuse and a build with -DCAIRN_BENCHMARKS=ON.
+The mounts that write are real ones. Needs root, /dev/fuse and a build with -DCAIRN_BENCHMARKS=ON. Played chunkservers
+have no chunks, and use the ports from 20000 on.
 """
 
 import argparse
@@ -71,8 +72,8 @@ class Cluster:
     def sessions(self) -> set[int]:
         return {session["session"] for session in self.ask("status")["sessions"] if session["mountpoint"]}
 
-    def lapses(self) -> int:
-        return sum(path.read_text(errors="replace").count(" master.session_lapsed ") for path in self.top.glob("local/log/master*.log"))
+    def logged(self, event: str) -> int:
+        return sum(path.read_text(errors="replace").count(f" {event} ") for path in self.top.glob("local/log/master*.log"))
 
     def open_metrics(self) -> None:
         self.local("down")
@@ -107,6 +108,14 @@ class Cluster:
                     f"--masters={self.addresses()}", f"--tls={self.top}/local/tls")))
                 next_line(loads[-1])
             yield loads
+
+    @contextlib.contextmanager
+    def played_servers(self, count: int) -> Iterator[None]:
+        with contextlib.ExitStack() as stack:
+            if count:
+                next_line(stack.enter_context(running(self.load, "servers", f"--servers={count}", "--first-port=20000",
+                                                      f"--masters={self.addresses()}", f"--tls={self.top}/local/tls")))
+            yield
 
 
 @contextlib.contextmanager
@@ -181,8 +190,9 @@ def idle_and_snapshots(cluster: Cluster, count: int) -> None:
 
 def one_failover(cluster: Cluster, directory: Path, pause_s: float) -> dict[str, Any]:
     """Kills the leader, creates the directory, and starts the master again. The counts include the pause after that."""
-    sessions, lapses, term = cluster.sessions(), cluster.lapses(), cluster.leading()["term"]
+    sessions, lapses, term = cluster.sessions(), cluster.logged("master.session_lapsed"), cluster.leading()["term"]
     handshakes = {master["pid"]: cluster.handshakes(master) for master in cluster.masters()}
+    registered = cluster.logged("master.server_registered") + len(cluster.ask("status")["servers"])
     killed = cluster.leader()
     cpu = {pid: cpu_seconds(pid) for pid in handshakes if pid != killed}
     os.kill(killed, signal.SIGKILL)
@@ -192,24 +202,27 @@ def one_failover(cluster: Cluster, directory: Path, pause_s: float) -> dict[str,
     os.fsync(parent)
     os.close(parent)
     resumed_s = time.monotonic() - begun
+    wait_for("the servers", lambda: cluster.logged("master.server_registered") >= registered, seconds=120)
+    servers_s = time.monotonic() - begun
     cluster.local("up")
     time.sleep(pause_s)
     leader = cluster.leader()
     return {"resumed_s": round(resumed_s, 2),
+            "servers_registered_s": round(servers_s, 2),
             "leader_cpu_s": round(cpu_seconds(leader) - cpu.get(leader, 0), 2),
             "elections": cluster.leading()["term"] - term,
-            "sessions_lapsed": cluster.lapses() - lapses,
+            "sessions_lapsed": cluster.logged("master.session_lapsed") - lapses,
             "sessions_ended": len(sessions - cluster.sessions()),
             "handshakes": [cluster.handshakes(master) - handshakes.get(master["pid"], 0) for master in cluster.masters()]}
 
 
-def failover(cluster: Cluster, count: int, rounds: int, pause_s: float) -> None:
+def failover(cluster: Cluster, count: int, servers: int, rounds: int, pause_s: float) -> None:
     cluster.open_metrics()
     mount = cluster.mount()
-    with cluster.played(count):
+    with cluster.played_servers(servers), cluster.played(count):
         found = [one_failover(cluster, mount / f"all-{number}", pause_s) for number in range(rounds)]
         figures = {name: [one[name] for one in found] for name in found[0] if name != "handshakes"}
-        say("failover", mounts=count, **figures, most_handshakes=[max(one["handshakes"]) for one in found],
+        say("failover", mounts=count, played_servers=servers, **figures, most_handshakes=[max(one["handshakes"]) for one in found],
             handshakes_by_master=[one["handshakes"] for one in found])
         with cluster.played(10) as silent:
             silent[0].send_signal(signal.SIGSTOP)
@@ -223,6 +236,7 @@ def main() -> None:
     parser.add_argument("--dir", type=Path, default=Path("/var/tmp/cairn-many-mounts"), help="must not exist")
     parser.add_argument("--idle", type=int, default=10_000, help="mounts for idling and snapshots; 0: skip")
     parser.add_argument("--failover", type=int, default=1000, help="mounts for the leader's death; 0: skip")
+    parser.add_argument("--servers", type=int, default=0, help="played chunkservers for the leader's death")
     parser.add_argument("--rounds", type=int, default=5, help="deaths of the leader")
     parser.add_argument("--pause", type=float, default=12, help="seconds after each restart; above the session time, so that each end is counted")
     arguments = parser.parse_args()
@@ -231,7 +245,7 @@ def main() -> None:
             idle_and_snapshots(cluster, arguments.idle)
     if arguments.failover > 0:
         with cluster_for(arguments) as cluster:
-            failover(cluster, arguments.failover, arguments.rounds, arguments.pause)
+            failover(cluster, arguments.failover, arguments.servers, arguments.rounds, arguments.pause)
 
 
 if __name__ == "__main__":

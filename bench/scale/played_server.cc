@@ -8,19 +8,26 @@
 namespace cairn {
 
 namespace {
-constexpr size_t kPageChunks = 4096;  // as in a real server
-}
+// As in a real server.
+constexpr size_t kPageChunks = 4096;
+constexpr Duration kHeartbeat = std::chrono::seconds(1);
+constexpr Duration kSeekPause = std::chrono::milliseconds(100);
+}  // namespace
 
-PlayedServer::PlayedServer(World& world, const LargeCluster& cluster, ServerId id, const Address& master,
+PlayedServer::PlayedServer(World& world, const LargeCluster& cluster, ServerId id, const std::vector<Address>& masters,
                            std::function<void(ChunkId)> copying)
     : world_(world),
       cluster_(cluster),
       id_(id),
       incarnation_(static_cast<uint64_t>(world.clock().wall().ns / 1'000'000)),
       copying_(std::move(copying)),
-      master_(world, master, {}),
+      leader_lost_(world.executor()),
       tasks_(world.executor(), world.clock()),
       server_(world, {}) {
+  for (const Address& address : masters) {
+    RpcClient& master = masters_.emplace_back(world, address, RpcClientOptions{.reconnect_pause_max = kSeekPause});
+    master.on_disconnect([this, &master] { forget(&master); });
+  }
   add_handler<ListChunksRequest>(server_, this, &PlayedServer::list);
   add_handler<StatChunksRequest>(server_, this, &PlayedServer::stat);
   add_handler<CopyChunkRequest>(server_, this, &PlayedServer::copy);
@@ -31,7 +38,8 @@ PlayedServer::PlayedServer(World& world, const LargeCluster& cluster, ServerId i
 Result<void> PlayedServer::start() {
   const auto listening = server_.listen(*parse_address(cluster_.address(id_)));
   if (!listening) return listening.error();
-  tasks_.spawn(live());
+  for (RpcClient& master : masters_)
+    tasks_.spawn(serve(&master));
   return {};
 }
 
@@ -46,45 +54,56 @@ SpaceReport PlayedServer::space() const {
           .stores = 1};
 }
 
-Task<void> PlayedServer::live() {
+void PlayedServer::forget(const RpcClient* master) {
+  if (leader_ != master) return;
+  leader_ = nullptr;
+  leader_lost_.notify_all();
+}
+
+Task<void> PlayedServer::serve(RpcClient* master) {
   for (;;) {
-    co_await (registered_ ? beat({}) : register_once());
-    const Result<void> slept = co_await tasks_.sleep_for(std::chrono::milliseconds(registered_ ? 1000 : 100));
+    co_await (leader_ == master ? beat(master, {}) : register_once(master));
+    if (registered())
+      (void)co_await leader_lost_.wait_until(world_.clock(), world_.clock().now() + kHeartbeat - kSeekPause);
+    const Result<void> slept = co_await tasks_.sleep_for(kSeekPause);
     if (!slept) co_return;
   }
 }
 
-Task<void> PlayedServer::register_once() {
+Task<void> PlayedServer::register_once(RpcClient* master) {
   RegisterServerRequest request{.server = id_,
                                 .address = cluster_.address(id_),
                                 .domain = LargeCluster::domain(id_),
                                 .incarnation = incarnation_,
                                 .space = space(),
                                 .proof = proof_};
-  const auto answer = co_await typed_call(master_, std::move(request), soon());
+  const auto answer = co_await typed_call(*master, std::move(request), soon());
   if (!answer) co_return;
-  registered_ = true;
+  leader_ = master;
   proof_ = answer->reply.proof;
-  if (!answer->reply.lists_chunks) tasks_.spawn(report());
+  if (!answer->reply.lists_chunks) tasks_.spawn(report(master));
 }
 
 // Masters up to 0.3.0 do not ask for the chunks.
-Task<void> PlayedServer::report() {
+Task<void> PlayedServer::report(RpcClient* master) {
   ChunkId after;
-  for (bool last = false; !last && registered_;) {
+  for (bool last = false; !last && leader_ == master;) {
     ChunkReportRequest page{.server = id_, .incarnation = incarnation_, .first = !after, .chunks = page_after(after)};
     last = page.last = page.chunks.size() < kPageChunks;
     if (!last) after = page.chunks.back().chunk;
-    const auto answer = co_await typed_call(master_, std::move(page), soon());
-    if (!answer) registered_ = false;
+    const auto answer = co_await typed_call(*master, std::move(page), soon());
+    if (!answer) forget(master);
   }
 }
 
-Task<void> PlayedServer::beat(std::vector<ChunkId> bad) {
+Task<void> PlayedServer::beat(RpcClient* master, std::vector<ChunkId> bad) {
   HeartbeatRequest request{.server = id_, .incarnation = incarnation_, .space = space(), .bad_chunks = std::move(bad)};
-  const auto answer = co_await typed_call(master_, std::move(request), soon());
-  registered_ = answer && !answer->reply.register_again;
-  if (registered_) proof_ = answer->reply.proof;
+  const auto answer = co_await typed_call(*master, std::move(request), soon());
+  if (!answer || answer->reply.register_again) {
+    forget(master);
+    co_return;
+  }
+  proof_ = answer->reply.proof;
 }
 
 ReplicaStatus PlayedServer::status_of(ChunkId chunk) {

@@ -15,6 +15,10 @@ using Seconds = std::chrono::duration<double>;
 
 struct Requests {
   Task<Result<void>> send(uint64_t file) {
+    if (options.kind == "status") {
+      const Result<MasterStatusReply> status = co_await link.ask(MasterStatusRequest{});
+      co_return status ? Result<void>() : status.error();
+    }
     if (options.kind == "lookup") {
       const LookupRequest lookup{
           .parent = LargeCluster::parent(file), .name = LargeCluster::name(file), .chunks = true};
@@ -33,9 +37,10 @@ struct Requests {
   }
 
   Task<void> work() {
-    while (result && Seconds(world.clock().now() - begun).count() < options.seconds) {
+    while (result && sent < options.count && Seconds(world.clock().now() - begun).count() < options.seconds) {
+      const uint64_t number = sent++;
       if (options.per_second > 0)
-        (void)co_await pauses.sleep_until(begun + (Duration(std::chrono::seconds(sent++)) / options.per_second));
+        (void)co_await pauses.sleep_until(begun + (Duration(std::chrono::seconds(number)) / options.per_second));
       const TimePoint asked = world.clock().now();
       Result<void> done = co_await send(world.random().below(cluster.files));
       if (!done) result = std::move(done);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <string>
 #include <vector>
 
@@ -13,9 +14,10 @@
 namespace cairn {
 
 struct RequestOptions {
-  std::string kind = "lookup";  // or "create" in a random directory, or "chmod"
+  std::string kind = "lookup";  // or "create" in a random directory, "chmod", or "status", which needs only the loop
   uint32_t in_flight = 1;
   double seconds = 10;
+  uint64_t count = std::numeric_limits<uint64_t>::max();
   uint32_t per_second = 0;  // 0: as many as possible
 };
 

@@ -36,24 +36,27 @@ void say(const std::string& line) {
   std::_Exit(1);
 }
 
-// When all servers have registered, two of them lose a chunk. Prints how long the order to copy it takes.
-Task<int> play_servers(World& world, LargeCluster cluster, Address master) {
+// When all servers have registered, two of them lose a chunk. Prints how long the order to copy it takes. Without
+// files, prints an empty line of JSON.
+Task<int> play_servers(World& world, LargeCluster cluster, std::vector<Address> masters) {
   TaskGroup tasks(world.executor(), world.clock());
-  const ChunkId lost{1 + world.random().below(cluster.files)};
+  const ChunkId lost{cluster.files == 0 ? 0 : 1 + world.random().below(cluster.files)};
   bool ordered = false;
   std::deque<PlayedServer> servers;
   for (ServerId id{1}; id.value <= cluster.servers; ++id.value) {
-    servers.emplace_back(world, cluster, id, master, [&](ChunkId chunk) { ordered |= chunk == lost; });
+    servers.emplace_back(world, cluster, id, masters, [&](ChunkId chunk) { ordered |= chunk == lost; });
     if (const Result<void> started = servers.back().start(); !started) give_up(started.error());
   }
   while (!std::ranges::all_of(servers, &PlayedServer::registered))
     (void)co_await tasks.sleep_for(10ms);
   const TimePoint begun = world.clock().now();
-  co_await servers[cluster.holders(lost)[0].value - 1].lose(lost);
-  co_await servers[cluster.holders(lost)[1].value - 1].lose(lost);
-  while (!ordered && world.clock().now() < begun + 60s)
-    (void)co_await tasks.sleep_for(1ms);
-  say(fmt::format(R"({{"last_copy_ms": {}}})", (world.clock().now() - begun) / 1ms));
+  if (lost) {
+    co_await servers[cluster.holders(lost)[0].value - 1].lose(lost);
+    co_await servers[cluster.holders(lost)[1].value - 1].lose(lost);
+    while (!ordered && world.clock().now() < begun + 60s)
+      (void)co_await tasks.sleep_for(1ms);
+  }
+  say(lost ? fmt::format(R"({{"last_copy_ms": {}}})", (world.clock().now() - begun) / 1ms) : "{}");
   for (;;)
     (void)co_await tasks.sleep_for(1h);
 }
@@ -97,18 +100,21 @@ int run(int argc, char** argv) {
   LargeCluster cluster;
   RequestOptions requests;
   uint64_t mounts = 0;
-  app.add_option("role", role)->required()->check(CLI::IsMember({"servers", "mounts", "lookup", "create", "chmod"}));
+  app.add_option("role", role)
+      ->required()
+      ->check(CLI::IsMember({"servers", "mounts", "lookup", "create", "chmod", "status"}));
   app.add_option("--masters", names, "HOST:PORT,...")->required()->delimiter(',');
-  app.add_option("--tls", tls_folder, "Directory with a client's certificate; without: no TLS");
+  app.add_option("--tls", tls_folder, "Directory with the role's certificate; without: no TLS");
   app.add_option("--files", cluster.files, "As for scale_state, like the next two");
   app.add_option("--servers", cluster.servers);
   app.add_option("--first-port", cluster.first_port);
   app.add_option("--mounts", mounts);
   app.add_option("--in-flight", requests.in_flight);
   app.add_option("--seconds", requests.seconds);
+  app.add_option("--count", requests.count, "Stop after this many requests");
   app.add_option("--per-second", requests.per_second, "0: as many as possible");
   CLI11_PARSE(app, argc, argv);
-  if (role != "mounts" && (cluster.files == 0 || cluster.servers < LargeCluster::kCopies))
+  if (role != "mounts" && ((cluster.files == 0 && role != "servers") || cluster.servers < LargeCluster::kCopies))
     give_up(Error(ErrorCode::kInvalid, "give --files and --servers"));
 
   std::vector<Address> masters;
@@ -121,10 +127,11 @@ int run(int argc, char** argv) {
   (void)usable_files();  // raises the limit
   const std::unique_ptr<RealWorld> world = RealWorld::make({});
   if (!tls_folder.empty()) {
-    const auto used = use_tls(*world, {.mode = "on"}, PeerRole::kClient, {tls_folder});
+    const auto used =
+        use_tls(*world, {.mode = "on"}, role == "servers" ? PeerRole::kChunkserver : PeerRole::kClient, {tls_folder});
     if (!used) give_up(used.error());
   }
-  if (role == "servers") return world->run(play_servers(*world, cluster, masters.front()));
+  if (role == "servers") return world->run(play_servers(*world, cluster, masters));
   if (role == "mounts") return world->run(play_mounts(*world, masters, mounts));
   requests.kind = role;
   return world->run(measure(*world, cluster, masters, requests));
