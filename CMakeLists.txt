@@ -13,6 +13,7 @@ option(CAIRN_TESTS "Build the tests" ON)
 option(CAIRN_BENCHMARKS "Build the benchmarks in bench" OFF)
 option(CAIRN_BATCHES "Compile the sources of a target as one file: far faster for all of them, slower after a change of one" ON)
 set(CAIRN_UNBATCHED "" CACHE STRING "Sources to compile separately because they change often, such as fs/client/names.cc")
+set(CAIRN_EDITED "" CACHE STRING "Like CAIRN_UNBATCHED, but set by each run of tests/run.sh")
 option(CAIRN_PRECOMPILE "Use precompiled headers: faster, but hides a missing #include" ON)
 option(CAIRN_FUZZERS "Build tests/fuzz with libFuzzer instead of replaying its corpora" OFF)
 

@@ -152,11 +152,13 @@ trap clean_up EXIT
 
 # ---------------------------------------------------------------- groups of tests
 
-# Configures a preset, and prints CMake's output only if that fails.
+# Configures a preset, and prints CMake's output only if that fails. With --changed, uncommitted sources leave their
+# batches, so that the next edit of one does not compile its whole library.
 configure() {
-  local output
+  local output edited=
+  [ "$since" != HEAD ] || edited=$(git diff --name-only HEAD -- '*.cc' | paste -s -d';')
   [ "$1" != arm64 ] || python3 deploy/portable/libraries.py arm64 || return
-  output=$(cmake --preset "$1" 2>&1) || { echo "$output" && return 1; }
+  output=$(cmake --preset "$1" "-DCAIRN_EDITED=$edited" 2>&1) || { echo "$output" && return 1; }
 }
 
 # select_group PRESET KIND: writes the tests that the options ask for, each with the targets that it needs.
