@@ -28,21 +28,25 @@ SIZES = ("--reps 3 --size 256 --rand-mib 16 --seconds 1 --files 1000 --appends 5
          "--skip seq_write_4,seq_read_cold_4").split()
 
 
-def measure(out: Path, other: Path | None, options: list[str]) -> None:
+def run_peers(settings: dict[str, str], options: list[str]) -> None:
     if missing := [tool for tool in ("mfsmaster", "weed", "fio", "git", "gcc", "curl") if not shutil.which(tool)]:
         sys.exit(f"not in PATH: {', '.join(missing)}; bench/README.md has the commands to install them")
-    peers = "cairn moosefs seaweedfs fuse-passthrough"
     # The pages describe these settings, so the caller's variables must not change them.
-    settings = {"SET": peers, "CAIRN_TCP": "1", "FRESH": "1", "HARNESS": "fsbench.py"}
-    settings |= dict.fromkeys(("BENCH_GROUP", "FSYNC", "GOAL1", "MFSOPTS", "MFSMASTER_SETTINGS", "SERVERS", "APART", "PTOPTS"), "")
+    fixed = {"CAIRN_TCP": "1", "FRESH": "1"}
+    fixed |= dict.fromkeys(("BENCH_GROUP", "FSYNC", "GOAL1", "MFSOPTS", "MFSMASTER_SETTINGS", "SERVERS", "APART", "PTOPTS"), "")
+    signal.signal(signal.SIGINT, lambda *_: None)  # after Ctrl-C, wait until run-peers.sh has stopped the peers
+    done = subprocess.run([str(HERE / "run-peers.sh"), *options], env=os.environ | fixed | settings, stdout=subprocess.DEVNULL, check=False)
+    if done.returncode:
+        sys.exit(f"run-peers.sh failed with status {done.returncode}")
+
+
+def measure(out: Path, other: Path | None, options: list[str]) -> None:
+    peers = "cairn moosefs seaweedfs fuse-passthrough"
+    settings = {"SET": peers, "HARNESS": "fsbench.py"}
     if other:
         settings |= {"SET": f"other-cairn {peers}", "OTHER_BIN": str(other.resolve())}
     out.parent.mkdir(parents=True, exist_ok=True)
-    signal.signal(signal.SIGINT, lambda *_: None)  # after Ctrl-C, wait until run-peers.sh has stopped the peers
-    done = subprocess.run([str(HERE / "run-peers.sh"), *SIZES, *options, "--out", str(out)], env=os.environ | settings,
-                          stdout=subprocess.DEVNULL, check=False)
-    if done.returncode:
-        sys.exit(f"run-peers.sh failed with status {done.returncode}")
+    run_peers(settings, [*SIZES, *options, "--out", str(out)])
 
 
 def main() -> None:
@@ -60,7 +64,7 @@ def main() -> None:
     if pages.failed_on_cairn(run):
         sys.exit("a workload failed on Cairn")
     if pages.ROWS.keys() <= run["results"].keys():
-        record("text", table=pages.table(run), summary=pages.summary(run), headline=pages.headline(run))
+        record("text", table=pages.table(run), losses=pages.losses(run))
 
 
 if __name__ == "__main__":

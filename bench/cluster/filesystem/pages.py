@@ -1,4 +1,4 @@
-"""Turns a run of main_table.py into the generated parts of bench/results.md and README.md.
+"""Turns a run of main_table.py or headlines.py into the generated parts of bench/results.md and README.md.
 
 A run is the JSON file of fsbench.py."""
 
@@ -116,10 +116,17 @@ def verdict(run: Run, workload: str) -> str:
 
 
 def summary(run: Run) -> str:
-    """The rows of SUMMARY, and each other row in which a peer is faster."""
-    rows = SUMMARY | {workload: title for workload, title in ROWS.items() if workload not in SUMMARY and verdict(run, workload) == "slower"}
-    verdicts = [" Cairn against the faster peer |", "---|", *(f" {verdict(run, workload)} |" for workload in rows)]
-    return "\n".join(line + end for line, end in zip(grid(run, rows, [CAIRN, MOOSEFS, SEAWEEDFS]).splitlines(), verdicts))
+    verdicts = [" Cairn against the faster peer |", "---|", *(f" {verdict(run, workload)} |" for workload in SUMMARY)]
+    lines = [line + end for line, end in zip(grid(run, SUMMARY, [CAIRN, MOOSEFS, SEAWEEDFS]).splitlines(), verdicts)]
+    return paragraph(f"Medians of {run['reps']} repetitions. Each lasts at least {run['seconds']:g} s, including the final sync. "
+                     "A difference is within the noise if the repetitions overlap.") + "\n\n" + "\n".join(lines)
+
+
+def losses(run: Run) -> str:
+    """The rows of the main table in which a peer is faster."""
+    if rows := {workload: title for workload, title in ROWS.items() if verdict(run, workload) == "slower"}:
+        return "A peer is faster in these rows of the [shorter runs](#files):\n\n" + grid(run, rows, [CAIRN, MOOSEFS, SEAWEEDFS])
+    return "In the [shorter runs](#files), no peer is faster beyond the noise."
 
 
 def headline(run: Run) -> str:
@@ -128,10 +135,10 @@ def headline(run: Run) -> str:
 
     return paragraph(
         f"With three replicas, TLS, and all servers on one machine with {run['machine']['cpus']} cores, Cairn creates "
-        f"{cell(run, 'small_create', CAIRN)} files of 4 KiB per second (four programs, no `fsync`) and writes "
-        f"{cell(run, 'seq_write_1', CAIRN)} MiB/s. "
+        f"{cell(run, 'small_create', CAIRN)} files of 4 KiB per second (four programs) and writes "
+        f"{cell(run, 'seq_write_1', CAIRN)} MiB/s, each for {run['seconds']:g} s and with a final sync. "
         f"{product(run, MOOSEFS)} reaches {both(MOOSEFS)}; {product(run, SEAWEEDFS)} reaches {both(SEAWEEDFS)}. Both run as "
-        "shipped, without encryption and without syncing data on their servers ([all results](bench/results.md)).")
+        "shipped, without encryption ([all results](bench/results.md)).")
 
 
 def comparison(run: Run) -> str:

@@ -1,5 +1,6 @@
 """bench/results.md has the figures of one release, and bench/release/measure.py keeps it so."""
 
+import argparse
 import os
 import re
 import sys
@@ -14,6 +15,8 @@ sys.path.insert(0, str(SOURCE / "bench" / "release"))
 import measure  # noqa: E402
 import page  # noqa: E402
 from filesystem import pages  # noqa: E402
+from filesystem.headlines import HEADLINES  # noqa: E402
+from filesystem.measuring import Run  # noqa: E402
 from filesystem.workloads import WORKLOADS  # noqa: E402
 
 NOTES = {"cairn": "Cairn 9.1.0+git1, goal 3", "other-cairn": "Cairn 9.0.0, goal 3", "moosefs-3": "MooseFS 7.7, goal 3",
@@ -24,7 +27,7 @@ VALUES = {"cairn": 2000, "other-cairn": 4000, "moosefs-3": 500, "seaweedfs": 250
 def invented_run():
     results = {workload: {system: {"unit": unit, "runs": [{"value": value * factor} for factor in (5, 1, 0.5)]}
                           for system, value in VALUES.items()} for workload, (unit, *_) in WORKLOADS.items()}
-    return {"results": results, "reps": 3, "mounts": [{"name": name, "note": note} for name, note in NOTES.items()],
+    return {"results": results, "reps": 3, "seconds": 10, "mounts": [{"name": name, "note": note} for name, note in NOTES.items()],
             "machine": {"cpus": 2, "processor": "Z80", "kernel": "7.3.0-x"}, "options": {"size": 256, "files": 2000},
             "tarball": {"files": 8000}}
 
@@ -37,15 +40,16 @@ class MainTable(unittest.TestCase):
         self.measured["results"][workload][system]["runs"][0] = {"error": "wrong data"}
 
     def test_table_summary_and_headline_get_the_same_medians(self):
-        self.assertIn("writes 2,000 MiB/s. MooseFS 7.7 reaches 500 and 500", " ".join(pages.headline(self.measured).split()))
+        self.assertIn("writes 2,000 MiB/s, each for 10 s and with a final sync. MooseFS 7.7 reaches 500 and 500",
+                      " ".join(pages.headline(self.measured).split()))
         self.assertIn("| write a large file | MiB/s | 2,000 | 500 | 250 | within the noise |\n", pages.summary(self.measured))
         self.assertIn("| write a large file | MiB/s | 2,000 | 500 | 250 | 8,000 |\n", pages.table(self.measured))
 
-    def test_the_summary_adds_each_loss_and_tells_a_win_from_noise(self):
-        self.assertNotIn("rename", pages.summary(self.measured))
+    def test_each_loss_is_shown_and_a_win_is_told_from_noise(self):
+        self.assertNotIn("rename", pages.losses(self.measured))
         self.measured["results"]["rename_2k"]["cairn"]["runs"] = [{"value": 100}] * 3
         self.measured["results"]["seq_write_1"]["cairn"]["runs"] = [{"value": 3000}] * 3
-        self.assertIn("| rename small files | renames/s | 100 | 500 | 250 | slower |", pages.summary(self.measured))
+        self.assertIn("| rename small files | renames/s | 100 | 500 | 250 |", pages.losses(self.measured))
         self.assertIn("| 3,000 | 500 | 250 | faster |", pages.summary(self.measured))
 
     def test_times_become_rates_so_that_higher_is_always_better(self):
@@ -61,6 +65,22 @@ class MainTable(unittest.TestCase):
     def test_a_failure_of_cairn_is_an_error(self):
         self.fail_once("sqlite", "cairn")
         self.assertTrue(pages.failed_on_cairn(self.measured))
+
+
+class Headlines(unittest.TestCase):
+    def test_each_lasts_long_enough_and_each_writer_syncs_within_its_time(self):
+        root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (root / "fsbench/trees/headline/tree").mkdir(parents=True)
+        (root / "fsbench/trees/headline/tree/file").touch()
+        options = argparse.Namespace(seconds=0.02, quiet=0, pretouch=0, cpu_group=None, tarball={"files": 1}, sync=["sleep", "0.2"])
+        self.enterContext(mock.patch.object(os, "sync"))
+        self.enterContext(mock.patch.object(Run, "cold"))
+        self.assertEqual(pages.SUMMARY.keys(), HEADLINES.keys())
+        for name, (_, workload) in HEADLINES.items():
+            run = Run(options, "local", root, None, 0)
+            workload(run)
+            self.assertGreaterEqual(run.result["wall"], 0.02 if "read" in name else 0.2, name)
+            self.assertGreater(run.result["value"], 0, name)
 
 
 class Rewriting(unittest.TestCase):
