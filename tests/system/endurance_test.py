@@ -24,6 +24,7 @@ from support.endurance.site import Plan, Site, in_own_namespaces, survives_a_mac
 # Long enough that a busy machine does not end a session during a short fault.
 SESSION_SECONDS = 40
 OUTAGE_SECONDS = SESSION_SECONDS + 15
+EXTRA_SECONDS = 1200
 MOUNT = "hard,master_timeout=20s,cache=4MiB,read_ahead=8MiB,write_buffer=16MiB"
 CACHING_MOUNT = MOUNT + ",cache_dir={path}.cache,cache_size=16MiB"
 PLAN = Plan(chunkservers=4, disks=2, mounts={5: MOUNT, 6: CACHING_MOUNT, 7: MOUNT, 8: MOUNT}, desk_mount=CACHING_MOUNT,
@@ -183,7 +184,8 @@ class Run:
             job.start()
         self.wait_for_steps()
         end, rounds, outages = time.monotonic() + seconds, itertools.count(1), self.outages()
-        while time.monotonic() < end or not self.levels.suffice():
+        # On a slow machine, buffers may still be filling at the end. More time ends that growth, but makes a leak larger.
+        while time.monotonic() < end or not self.levels.suffice() or (self.levels.growing() and time.monotonic() < end + EXTRA_SECONDS):
             if next(rounds) % outage_every == 0:
                 self.outage(next(outages))
             else:

@@ -41,6 +41,8 @@ class Levels:
         for (name, unit), values in self.samples.items():
             print(f"{name:17} {unit:14}", *(f"{value:4}" for value in values[::len(values) // 20 + 1]), flush=True)
 
+    def growing(self):
+        return [f"{name} keeps growing: {values} {unit}" for (name, unit), values in self.samples.items() if growth(values) > TOLERANCES[unit]]
+
     def check(self):
-        for (name, unit), values in self.samples.items():
-            assert growth(values) <= TOLERANCES[unit], f"{name} keeps growing: {values} {unit}"
+        assert not self.growing(), "; ".join(self.growing())
