@@ -261,8 +261,8 @@ class Oracle:
             return "SIGBUS after another mount's chmod"
         if call.kind == "load" and self.may_be_delayed(call, "link", "chmod", "utime"):
             return "SIGBUS after a delayed call"
-        if call.kind == "stat" and CLEARS_TAILS and any(overlap(call, cut) for cut in self.on_mount(call, "truncate", "refused")):
-            return "stat uses the cached size during a truncation"
+        if call.kind == "stat" and CLEARS_TAILS and any(overlap(call, cut) for cut in self.on_mount(call, "truncate", "refused", "allocate")):
+            return "stat uses the cached size during a truncation or an allocation"
         return None
 
     def gap_of_large_size(self, call):
