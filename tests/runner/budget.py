@@ -19,7 +19,7 @@ TEST_SECONDS_MAX = {"quick": 30, "ci": 120}
 # Shorter tests and smaller differences are mostly noise.
 TELLING_SECONDS = 2
 # With fewer tests, a change of one test would pass for the speed of the machine.
-TESTS_FOR_SPEED_MIN = 10
+TESTS_FOR_SPEED_MIN = 8
 SKIPPED = 77
 # These targets exist only where gRPC is installed.
 OPTIONAL = ("cairn-csi", "cairn_csi")
@@ -46,10 +46,21 @@ def faults(table: Table, required: set[Item]) -> list[str]:
     return found
 
 
-def slowness(table: Table, measured: dict[Item, float]) -> float:
+def slowness(table: Table, measured: dict[Item, float], default: float = 1) -> float:
     """How many seconds this machine needs for one second of the table."""
     ratios = [seconds / table.seconds[item] for item, seconds in measured.items() if table.seconds.get(item, 0) >= TELLING_SECONDS]
-    return statistics.median(ratios) if len(ratios) >= TESTS_FOR_SPEED_MIN else 1
+    return statistics.median(ratios) if len(ratios) >= TESTS_FOR_SPEED_MIN else default
+
+
+def scaled(table: Table, measured: dict[Item, float], results: Path) -> dict[Item, float]:
+    """The times on the table's machine. System tests have their own factor, because many run for a fixed time. So have
+    the builds, which may be older than the run."""
+    groups: dict[str, dict[Item, float]] = {}
+    for item, seconds in measured.items():
+        is_system = (results / f"{item.preset}-system/{item.name}.cost").exists()
+        groups.setdefault("system" if is_system else item.kind, {})[item] = seconds
+    factors = {name: slowness(table, group, slowness(table, measured)) for name, group in groups.items()}
+    return {item: seconds / factors[name] for name, group in groups.items() for item, seconds in group.items()}
 
 
 def is_batch(item: Item) -> bool:
@@ -72,17 +83,15 @@ def compare(table: Table, results: Path) -> None:
     for item in sorted(measured, key=lambda item: -measured[item])[:10]:
         print(f"{measured[item]:8.0f} {table.seconds[item]:8.0f}  {item.name} ({item.preset})")
     print(f"{sum(measured.values()):8.0f} {sum(table.seconds[item] for item in measured):8.0f}  all {len(measured)} tests")
-    factor = slowness(table, measured)
-    for item, seconds in sorted(measured.items()):
-        if seconds / factor > 2 * table.seconds[item] + TELLING_SECONDS:
-            print(f"{item.name} ({item.preset}) took more than twice its share: {seconds:.0f} s instead of {table.seconds[item] * factor:.0f}")
+    for item, seconds in sorted(scaled(table, measured, results).items()):
+        if seconds > 2 * table.seconds[item] + TELLING_SECONDS:
+            print(f"{item.name} ({item.preset}) took more than twice its share: {seconds:.0f} s of the table instead of {table.seconds[item]:.0f}")
 
 
 def record(table: Table, results: Path) -> None:
     existing = costs.tests(BUILDS)
     measured = costs.measured_tests(results, existing)
     skipped = costs.measured_tests(results, existing, SKIPPED)
-    factor = slowness(table, measured)
     built = {(item.tier, item.preset) for item in measured} | {("programs", "release")}
     for preset in {preset for _, preset in built}:
         objects = costs.objects(BUILDS, preset)
@@ -96,9 +105,10 @@ def record(table: Table, results: Path) -> None:
     table.seconds = {item: seconds for item, seconds in table.seconds.items()
                      if item.kind == "build" and (item[:2] not in built or item.name.startswith(OPTIONAL)) and item[1:] not in known}
     table.seconds |= skipped | {item: before[item[1:]] for item in existing if item[1:] in before}
-    for item, seconds in measured.items():
-        if item not in table.seconds or abs(seconds / factor - table.seconds[item]) > 0.2 + table.seconds[item] / 10:
-            table.seconds[item] = seconds / factor
+    factor = slowness(table, measured)
+    for item, seconds in scaled(table, measured, results).items():
+        if item not in table.seconds or abs(seconds - table.seconds[item]) > 0.2 + table.seconds[item] / 10:
+            table.seconds[item] = seconds
     table.write(TABLE)
     print(f"recorded {len(measured)} times; this machine needs {factor:.2f} s for a second of the table")
     for item in sorted(existing - set(table.seconds)):

@@ -48,15 +48,17 @@ class Budget(SmallProject):
         self.run_command("tests/runner/budget.py", "check")
 
     def test_a_slower_machine_changes_only_the_row_of_a_slower_test(self):
-        names = [f"test{number}" for number in range(12)]
+        names = [f"test{number}" for number in range(20)]
         self.write("tests/CMakeLists.txt", "".join(f"cairn_register_test({name} COMMAND true)\n" for name in names))
         self.write("tests/costs.txt", self.table() + "".join(f"quick release test {name} 5\n" for name in names))
         self.run_command("cmake", "--preset", "release")
-        for name in names:
+        for name in names[:12]:
             self.write(f"results/release-unit/{name}.cost", "0 60" if name == "test0" else "0 15")
+        for name in names[12:]:
+            self.write(f"results/release-system/{name}.cost", "0 5")
         self.assertEqual(re.findall(r"(\S+) .* twice its share", self.run_command("tests/runner/budget.py", "compare", "results")), ["test0"])
         self.run_command("tests/runner/budget.py", "record", "results")
-        self.assertEqual(re.findall(r" test\d+ +(\S+)", self.table()), ["20.0"] + 11 * ["5.0"])
+        self.assertEqual(re.findall(r" test\d+ +(\S+)", self.table()), ["20.0"] + 19 * ["5.0"])
 
 
 if __name__ == "__main__":
