@@ -103,13 +103,15 @@ function(cairn_unoptimized PROGRAM)
 endfunction()
 
 # Compiles the library NAME without optimization, and therefore without the precompiled headers. Programs link it after
-# their own objects, so its copies of inline functions never replace optimized ones.
+# their own objects, so its copies of inline functions never replace optimized ones. The preset asan does not instrument it.
 function(cairn_cold_library NAME)
   if(cairn_optimized)
     target_compile_options(cairn_${NAME} PRIVATE -O0)
     set_target_properties(cairn_${NAME} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
     set_property(GLOBAL APPEND PROPERTY CAIRN_COLD_LIBRARIES cairn::${NAME})
   endif()
+  cairn_instrument(OFF)
+  set_target_properties(cairn_${NAME} PROPERTIES WITH_SANITIZER ${CAIRN_WITH_SANITIZER})
 endfunction()
 
 # The headers that nearly every source needs. Many belong to common/, which therefore is compiled without them.

@@ -47,10 +47,14 @@ function(cairn_test NAME)
   foreach(source IN LISTS arg_SOURCES)
     cmake_path(GET source FILENAME file)
     string(REGEX REPLACE "_test\\.cc$" "" subject "${file}")
-    # The preset asan runs a third of the cases of each larger simulation.
+    # The preset asan runs a third of the cases of each larger simulation, and a sixth of the largest ones.
     set(sample)
-    if(CAIRN_SANITIZE STREQUAL "address" AND "sim" IN_LIST arg_LABELS AND cairn_cost_of_${NAME}.${subject} GREATER 1.4)
-      set(sample env GTEST_TOTAL_SHARDS=3 GTEST_SHARD_INDEX=0)
+    if(CAIRN_SANITIZE STREQUAL "address" AND "sim" IN_LIST arg_LABELS)
+      if(cairn_cost_of_${NAME}.${subject} GREATER 1.7)
+        set(sample env GTEST_TOTAL_SHARDS=6 GTEST_SHARD_INDEX=0)
+      elseif(cairn_cost_of_${NAME}.${subject} GREATER 0.4)
+        set(sample env GTEST_TOTAL_SHARDS=3 GTEST_SHARD_INDEX=0)
+      endif()
     endif()
     cairn_register_test(${NAME}.${subject}
       COMMAND ${sample} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${NAME}> --gtest_brief=1 --source=${file}
@@ -79,13 +83,14 @@ function(cairn_script_test)
 endfunction()
 
 # Release builds find the errors of a simulation in a fraction of the time. Sanitizers check memory accesses, which
-# differ little between seeds, and not at all when a seed runs twice. So the preset asan runs only one seed in thirty.
+# differ little between seeds, and not at all when a seed runs twice. So the preset asan runs only one seed in thirty,
+# and none of the single seeds that have found a fault.
 function(cairn_seeds_test NAME)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "PROGRAM;SEED;COUNT;LONG" "ARGS")
   cairn_refuse_unknown(cairn_seeds_test)
   set(command $<TARGET_FILE:${arg_PROGRAM}> --quiet ${arg_ARGS})
   set(sanitizer asan)
-  if("--twice" IN_LIST arg_ARGS)
+  if("--twice" IN_LIST arg_ARGS OR arg_COUNT EQUAL 1)
     set(sanitizer)
   endif()
   math(EXPR tenth "(${arg_COUNT} + 9) / 10")
@@ -185,7 +190,7 @@ function(cairn_register_test NAME)
                   "CAIRN_BUILD_DIR=${PROJECT_BINARY_DIR}")
   if(CAIRN_SANITIZE STREQUAL "address")
     list(APPEND environment CAIRN_SAMPLES=1)  # tests/support/repetitions.h
-  elseif("asan" IN_LIST LABELS)
+  elseif("asan" IN_LIST LABELS OR "sim" IN_LIST LABELS)
     list(APPEND environment MALLOC_PERTURB_=165)  # glibc fills new and freed memory, so that reading it shows
   endif()
   list(TRANSFORM test_NEEDS REPLACE "(.+)" "$<TARGET_FILE:\\1>" OUTPUT_VARIABLE required)

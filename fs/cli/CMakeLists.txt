@@ -1,6 +1,7 @@
 cairn_library(typed_values SOURCES typed_values.cc DEPS cairn::messages cairn::base)
 
 # The command line, which includes `cairn mount`.
+cairn_instrument(OFF)
 cairn_executable(cairn
   SOURCES
     change_output.cc

@@ -139,13 +139,13 @@ add_subdirectory(survival)
 cairn_test_program(cairn_sim SOURCES sim_main.cc
   DEPS cairn::mirror_sim cairn::random_workload cairn::recovery_sim cairn::rules_sim cairn::silence_sim
        cairn::survival_sim cairn::allocator CLI11::CLI11)
-cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 100 LONG 200 ARGS --masters 1)
+cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 60 LONG 240 ARGS --masters 1)
 # With copies between files.
 cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 LONG 20 ARGS --copies)
 # After an upgrade, before 'cairn cluster finalize'.
 cairn_seeds_test(sim_unfinalized_seeds PROGRAM cairn_sim SEED 7006 COUNT 20 ARGS --copies --unfinalized)
 # With one, three and five masters.
-cairn_seeds_test(sim_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 70 LONG 130)
+cairn_seeds_test(sim_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 20 LONG 180)
 # Only trouble that passes.
 cairn_seeds_test(sim_trouble_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 100 ARGS --masters 1 --faults shortage,hang,firewall,rough)
 # Only damaged tables.
@@ -155,11 +155,11 @@ cairn_seeds_test(sim_replaced_copy_seed PROGRAM cairn_sim SEED 49001684 COUNT 1)
 # A survivor is marked as missing just before its version bump is logged.
 cairn_seeds_test(sim_marked_survivor_seed PROGRAM cairn_sim SEED 74000394 COUNT 1)
 # Mounts change names locally.
-cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LONG 100 ARGS --names)
+cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 30 LONG 120 ARGS --names)
 # The power fails while a change waits for the new leader.
 cairn_seeds_test(sim_handed_over_name_seed PROGRAM cairn_sim SEED 50005583 COUNT 1 ARGS --names)
 # Snapshots, clones, trash and quotas.
-cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 30 LONG 70 ARGS --trees)
+cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 10 LONG 90 ARGS --trees)
 # Exports, claims and quotas change while mounts write.
 cairn_seeds_test(sim_rules_seeds PROGRAM cairn_sim SEED 1 COUNT 120 LONG 300 ARGS --trees --rules --masters 1)
 cairn_seeds_test(sim_rules_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 100 ARGS --trees --rules --masters 3)
@@ -193,7 +193,7 @@ cairn_seeds_test(sim_changes_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 60 ARG
 cairn_seeds_test(sim_changes_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --kernel --restarts --inotify)
 cairn_seeds_test(sim_inotify_seeds PROGRAM cairn_sim SEED 1 COUNT 8 LONG 60 ARGS --kernel --sync-names --inotify)
 # Two clusters and a mirror.
-cairn_seeds_test(sim_mirror_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 80 ARGS --mirror)
+cairn_seeds_test(sim_mirror_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 90 ARGS --mirror)
 # A chunk is open in a dump, and deleted before the import.
 cairn_seeds_test(sim_open_in_dump_seed PROGRAM cairn_sim SEED 79000375 COUNT 1 ARGS --mirror)
 # A mirror without faults.
@@ -273,7 +273,7 @@ cairn_seeds_test(sim_kernel_store_during_clone_seed PROGRAM cairn_sim SEED 55169
 # The leader dies together with a mount, or while one is cut off or stopped.
 cairn_seeds_test(sim_elections_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --kernel --elections)
 # Their processes die at random messages, and are replaced.
-cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 40 ARGS --kernel --restarts --sync-names --faults none)
+cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 50 ARGS --kernel --restarts --sync-names --faults none)
 cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 LONG 30 ARGS --kernel --restarts)
 # The source of a clone loses its chunk while that is being sealed.
 cairn_seeds_test(sim_removed_source_seed PROGRAM cairn_sim SEED 500023 COUNT 1 ARGS --kernel --restarts)

@@ -72,14 +72,16 @@ cairn_system_test(parallel_writes_test parallel_writes_test.py LABELS ci)
 cairn_system_test(parallel_writes_long_test parallel_writes_test.py LABELS long ARGS five_hundred_restarts)
 cairn_system_test(hard_test hard_test.py LABELS ci)
 cairn_system_test(hold_test hold_test.py LABELS ci)
-cairn_system_test(restart_programs_test restart_programs_test.py LABELS ci READS deploy/examples)
+cairn_system_test(restart_programs_test restart_programs_test.py LABELS ci
+  ARGS the_process_is_killed the_mount_is_remounted READS deploy/examples)
 cairn_system_test(restart_programs_long_test restart_programs_test.py LABELS long
   ARGS --seconds 120 READS deploy/examples)
 cairn_system_test(local_names_test local_names_test.py LABELS ci)
 cairn_system_test(faults_test faults_test.py LABELS quick)
-# Mostly waits: for elections, and for a log that is long enough to be truncated.
+# Mostly waits for elections.
 cairn_system_test(group_test group_test.py LABELS ci)
-cairn_system_test(group_long_test group_test.py LABELS long ARGS a_master_with_a_full_disk_misses_many_changes)
+cairn_system_test(group_long_test group_test.py LABELS long
+  ARGS a_master_that_was_away_gets_a_checkpoint a_master_with_a_full_disk_misses_many_changes)
 cairn_system_test(self_start_test self_start_test.py LABELS ci)
 cairn_system_test(output_test output_test.py LABELS ci)
 cairn_system_test(group_cut_off_test group_cut_off_test.py LABELS ci)
@@ -91,7 +93,8 @@ cairn_system_test(mtu_test mtu_test.py LABELS ci)
 cairn_system_test(failover_test failover_test.py LABELS quick)
 cairn_system_test(failover_long_test failover_test.py LABELS long ARGS --rounds 10)
 # Two and three mounts: each sees the others' changes immediately, even with an older kernel's features.
-cairn_system_test(coherence_test coherence_test.py LABELS quick)
+cairn_system_test(coherence_test coherence_test.py LABELS quick ARGS each_kind_of_change_is_seen_at_once)
+cairn_system_test(coherence_6_1_test coherence_test.py LABELS ci ARGS likewise_with_what_linux_6_1_has)
 cairn_system_test(contended_names_test contended_names_test.py LABELS ci)
 cairn_system_test(contended_names_long_test contended_names_test.py LABELS long
   ARGS what_is_replaced_1500_times_can_be_opened)
@@ -161,7 +164,8 @@ cairn_system_test(btrfs_test btrfs_test.py LABELS ci)
 cairn_system_test(full_disk_long_test full_disk_test.py LABELS long
   ARGS removed_small_files_give_their_room_back_on_larger_disks)
 cairn_system_test(metadata_backup_test metadata_backup_test.py LABELS ci)
-cairn_system_test(metadata_backup_long_test metadata_backup_test.py LABELS long ARGS mounts_live_through_five_recoveries)
+cairn_system_test(metadata_backup_long_test metadata_backup_test.py LABELS long
+  ARGS a_large_cluster_is_rescued_from_a_dump_and_the_log mounts_live_through_five_recoveries)
 # Files that share chunks: copy_file_range and `cairn clone`.
 cairn_system_test(clone_test clone_test.py LABELS ci)
 cairn_system_test(sharing_test sharing_test.py LABELS ci)
@@ -206,16 +210,17 @@ cairn_system_test(snapshot_backup_test snapshot_backup_test.py LABELS ci READS d
 cairn_system_test(snapshot_backup_long_test snapshot_backup_test.py LABELS long
   ARGS samba_shows_previous_versions READS docs)
 cairn_system_test(mirror_test mirror_test.py LABELS ci READS docs/mirror.md docs/streams.md tests/fuzz/corpus/stream)
-cairn_system_test(mirror_programs_test mirror_programs_test.py LABELS ci READS deploy/examples)
+cairn_system_test(mirror_programs_test mirror_programs_test.py LABELS long READS deploy/examples)
 cairn_system_test(mirror_pipes_test mirror_pipes_test.py LABELS ci)
 cairn_system_test(snapshot_programs_test snapshot_programs_test.py LABELS ci READS deploy/examples)
 cairn_system_test(snapshot_programs_long_test snapshot_programs_test.py LABELS long
   ARGS postgresql_starts_from_a_snapshot READS deploy/examples)
 cairn_system_test(survival_test survival_test.py LABELS ci)
 cairn_system_test(cold_data_test cold_data_test.py LABELS ci)
-cairn_system_test(cold_data_long_test cold_data_test.py LABELS long ARGS with_two_gigabytes)
+cairn_system_test(cold_data_long_test cold_data_test.py LABELS long
+  ARGS an_older_export_finds_the_parts servers_that_the_export_does_not_know_bring_their_parts_late with_two_gigabytes)
 cairn_system_test(claims_test claims_test.py LABELS ci)
-cairn_system_test(quota_test quota_test.py LABELS quick)
+cairn_system_test(quota_test quota_test.py LABELS ci)
 cairn_system_test(rates_test rates_test.py LABELS ci)
 cairn_system_test(watch_test watch_test.py LABELS ci)
 cairn_system_test(inotify_test inotify_test.py LABELS ci)

@@ -355,5 +355,5 @@ if __name__ == "__main__":
     main([the_command_explains_itself, a_repeated_command_finishes_the_tree, programs_notice_nothing, cold_data_moves_to_other_disks,
           a_full_cluster_refuses_writes_to_coded_files_until_there_is_space,
           two_lost_servers_are_survived_twice_and_a_third_is_reported, conversions_survive_killed_servers_beside_programs,
-          an_older_export_finds_the_parts, servers_that_the_export_does_not_know_bring_their_parts_late,
-          a_rescue_finds_coded_files_that_no_backup_knows], only_by_name=[with_two_gigabytes])
+          a_rescue_finds_coded_files_that_no_backup_knows],
+         only_by_name=[an_older_export_finds_the_parts, servers_that_the_export_does_not_know_bring_their_parts_late, with_two_gigabytes])

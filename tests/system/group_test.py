@@ -583,5 +583,5 @@ if __name__ == "__main__":
           a_master_that_moved_gets_no_others,
           the_leader_is_removed_and_a_wiped_master_added_again, one_of_three_masters_is_left,
           local_up_replaces_a_master_whose_folder_is_lost, a_group_grows_to_five_and_shrinks,
-          an_interrupted_add_is_completed_by_asking_again, a_master_that_was_away_gets_a_checkpoint, a_full_disk_under_one_masters_log,
-          a_damaged_log_stops_its_master], only_by_name=[a_master_with_a_full_disk_misses_many_changes], masters=3, tcp=True)
+          an_interrupted_add_is_completed_by_asking_again, a_full_disk_under_one_masters_log, a_damaged_log_stops_its_master],
+         only_by_name=[a_master_that_was_away_gets_a_checkpoint, a_master_with_a_full_disk_misses_many_changes], masters=3, tcp=True)

@@ -468,6 +468,5 @@ def newer_data_that_returns_late_is_not_given_up_unasked(cluster):
 if __name__ == "__main__":
     main([all_masters_lost_last_export_at_hand, a_chunkserver_is_lost_with_the_masters, mounts_live_through_several_recoveries_from_one_export,
           a_damaged_export_is_refused_and_nothing_is_made, every_master_and_every_export_lost, a_rescue_finds_what_an_import_has_missed,
-          a_rescue_follows_later_writes,
-          newer_data_that_returns_late_is_not_given_up_unasked,
-          a_large_cluster_is_rescued_from_a_dump_and_the_log], only_by_name=[mounts_live_through_five_recoveries])
+          a_rescue_follows_later_writes, newer_data_that_returns_late_is_not_given_up_unasked],
+         only_by_name=[a_large_cluster_is_rescued_from_a_dump_and_the_log, mounts_live_through_five_recoveries])

@@ -372,5 +372,5 @@ if __name__ == "__main__":
         main([a_disk_with_several_directories_and_chunkservers_counts_once,
               a_directory_is_emptied_into_the_others_of_its_server, a_disk_that_hangs_is_left_out_and_its_server_goes_on,
               a_chunkserver_goes_on_when_its_only_disk_is_well_again, files_lie_where_their_label_is,
-              files_are_read_and_written_beside_a_server_at_a_hundredth_of_its_speed, servers_come_and_go_while_programs_work],
-             only_by_name=[for_long], is_random=True)
+              files_are_read_and_written_beside_a_server_at_a_hundredth_of_its_speed],
+             only_by_name=[servers_come_and_go_while_programs_work, for_long], is_random=True)
