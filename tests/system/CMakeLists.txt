@@ -94,7 +94,7 @@ cairn_system_test(failover_test failover_test.py LABELS quick)
 cairn_system_test(failover_long_test failover_test.py LABELS long ARGS --rounds 10)
 # Two and three mounts: each sees the others' changes immediately, even with an older kernel's features.
 cairn_system_test(coherence_test coherence_test.py LABELS quick ARGS each_kind_of_change_is_seen_at_once)
-cairn_system_test(coherence_6_1_test coherence_test.py LABELS ci ARGS likewise_with_what_linux_6_1_has)
+cairn_system_test(coherence_long_test coherence_test.py LABELS long ARGS likewise_with_what_linux_6_1_has)
 cairn_system_test(contended_names_test contended_names_test.py LABELS ci)
 cairn_system_test(contended_names_long_test contended_names_test.py LABELS long
   ARGS what_is_replaced_1500_times_can_be_opened)
@@ -142,7 +142,7 @@ cairn_system_test(monitoring_test monitoring_test.py LABELS ci READS deploy/moni
 cairn_system_test(join_test join_test.py LABELS ci READS deploy docs)
 cairn_system_test(year_test year_test.py LABELS ci TIMEOUT 2400 READS deploy docs)
 cairn_system_test(versions_test versions_test.py LABELS ci)
-cairn_system_test(small_cluster_test small_cluster_test.py LABELS ci READS deploy docs)
+cairn_system_test(small_cluster_test small_cluster_test.py LABELS long READS deploy docs)
 cairn_system_test(packages_test packages_test.py LABELS ci READS deploy)
 cairn_system_test(packages_long_test packages_test.py LABELS long ARGS --long READS deploy)
 # These create the systems that the other tests with hosts wait for, so they start first.

@@ -250,15 +250,16 @@ def jobs_continue_before_the_dead_mounts_session_lapses(options):
                 assert not cluster.sessions()[dying.name]["lapsed"]
 
 
-SHORT = [Outages.the_client_is_cut_off, Outages.the_client_is_stopped, Outages.the_switch_is_off, Outages.the_servers_return_in_a_random_order,
+SHORT = [Outages.the_client_is_cut_off, Outages.the_switch_is_off, Outages.the_servers_return_in_a_random_order,
          Outages.the_leaders_machine_dies, Outages.another_mount_needs_the_clients_log]
-LONG = [*SHORT[:-1], Outages.the_masters_return_first, Outages.the_chunkservers_return_first, Outages.the_machines_return_one_by_one, SHORT[-1]]
+LONG = [*SHORT[:-1], Outages.the_client_is_stopped, Outages.the_masters_return_first, Outages.the_chunkservers_return_first,
+        Outages.the_machines_return_one_by_one, SHORT[-1]]
 
 
 def main():
     apart = jobs_continue_before_the_dead_mounts_session_lapses
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--long", action="store_true", help="outages of three minutes, the default master_timeout, and more orders of return")
+    parser.add_argument("--long", action="store_true", help="outages of three minutes, the default master_timeout, and more outages")
     parser.add_argument("--seed", type=int, default=1, help="for the orders of return")
     parser.add_argument("names", nargs="*", metavar="NAME", help="only these of: " + ", ".join(case.__name__ for case in [*LONG, apart]))
     options = parser.parse_args()
@@ -270,7 +271,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     if outages := [outage for outage in LONG if outage.__name__ in options.names] if options.names else LONG if options.long else SHORT:
         jobs_survive(options, outages)
-    if not options.names or apart.__name__ in options.names:
+    if apart.__name__ in options.names or (options.long and not options.names):
         apart(options)
     print("ok")
 

@@ -6,7 +6,7 @@ cairn_script_test(NAME pod_zone_test SCRIPT pod_zone_test.py READS deploy/contai
 cairn_script_test(NAME budget_test SCRIPT budget_test.py LABELS ci)
 cairn_script_test(NAME compiler_cache_test SCRIPT compiler_cache_test.py LABELS ci)
 cairn_script_test(NAME flaky_test SCRIPT flaky_test.py LABELS ci READS tests/support/races.py tests/system/local_cluster.py)
-cairn_script_test(NAME run_script_test SCRIPT run_script_test.py LABELS ci)
+cairn_script_test(NAME run_script_test SCRIPT run_script_test.py LABELS long)
 
 cairn_script_test(NAME parts_test SCRIPT parts_test.py LABELS source READS tests/parts.toml)
 cairn_script_test(NAME quickstart_messages_test SCRIPT quickstart_messages_test.py READS deploy/quickstart.sh deploy/builder)

@@ -79,7 +79,7 @@ INSTANTIATE_TEST_SUITE_P(
 TEST_P(StoreCrash, AtEveryOperationLosingAllThatWasNotSynced) {
   uint64_t operations = operations_of_a_run();
   ASSERT_GT(operations, 90u);
-  for (uint64_t i = 0; i < operations; i += sampled(7u, 1u)) {
+  for (uint64_t i = 0; i < operations; i += sampled(13u, 1u)) {
     crash_at(i, i % 2 ? MemoryDisk::LastOperation::kTakesEffect : MemoryDisk::LastOperation::kHasNoEffect, nullptr);
     if (testing::Test::HasFailure()) return;
   }
@@ -88,7 +88,7 @@ TEST_P(StoreCrash, AtEveryOperationLosingAllThatWasNotSynced) {
 TEST_P(StoreCrash, AtEveryOperationKeepingARandomPart) {
   uint64_t operations = operations_of_a_run();
   auto keep = make_seeded_random(GetParam().seed + 50);
-  for (uint64_t i = 0; i < operations; i += sampled(7u, 1u)) {
+  for (uint64_t i = 0; i < operations; i += sampled(13u, 1u)) {
     crash_at(i, i % 2 ? MemoryDisk::LastOperation::kHasNoEffect : MemoryDisk::LastOperation::kTakesEffect, keep.get());
     if (testing::Test::HasFailure()) return;
   }
@@ -96,7 +96,7 @@ TEST_P(StoreCrash, AtEveryOperationKeepingARandomPart) {
 
 TEST(StoreCrashAgain, CrashAfterCrashOfRandomWork) {
   set_log_level(LogLevel::kOff);
-  for (uint64_t seed = 1; seed <= sampled(3u, 12u); ++seed) {
+  for (uint64_t seed = 1; seed <= sampled(2u, 12u); ++seed) {
     SCOPED_TRACE(seed);
     OpenKv kv = seed % 3 == 0 ? kLevelDb : open_memory_store;
     StoreUnderTest t({DiskKind::kMemory, kv, 16 * kKiB, "", seed % 2 == 0, seed % 4 >= 2}, seed);

@@ -14,7 +14,7 @@ INSTANTIATE_TEST_SUITE_P(Compressed, StoreRandom,
                          param_name);
 
 TEST_P(StoreRandom, TheStoreHoldsWhatAModelHolds) {
-  uint64_t seeds = GetParam().disk == DiskKind::kMemory ? sampled(2, 4) : 1;  // syncs of a real disk take time
+  uint64_t seeds = GetParam().disk == DiskKind::kMemory ? sampled(1, 4) : 1;  // syncs of a real disk take time
   for (uint64_t seed = 1; seed <= seeds; ++seed) {
     SCOPED_TRACE(seed);
     StoreUnderTest t(GetParam(), seed);

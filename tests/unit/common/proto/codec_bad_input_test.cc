@@ -123,7 +123,7 @@ CAIRN_MESSAGES(CAIRN_TEST_CUTS)
 
 TEST(BadMessage, RandomBytesAreValuesOrErrors) {
   auto random = make_seeded_random(3);
-  for (int i = 0; i < sampled(5000, 20000); i++) {
+  for (int i = 0; i < sampled(2000, 20000); i++) {
     std::string bytes(random->below(24) * 8, '\0');
     for (char& c : bytes)
       c = static_cast<char>(random->next_u64());

@@ -92,7 +92,7 @@ void crash_everywhere(uint64_t seed, MemoryDisk::LastOperation last, Crash crash
     operations = cluster.node.memory_disk().operations() - before;
   }
   ASSERT_GT(operations, 60u);
-  const uint64_t step = sampled(5u, 1u);
+  const uint64_t step = sampled(11u, 1u);
   for (uint64_t count = seed % step; count < operations; count += step) {
     live_and_crash(seed, count, last, crash, second_crash);
     if (testing::Test::HasFatalFailure()) return;
@@ -138,7 +138,7 @@ std::pair<uint64_t, size_t> many_lives(uint64_t seed, int lives) {
 
 TEST(LogEngineCrash, ManyLivesInARow) {
   size_t acknowledged = 0;
-  const uint64_t seeds = sampled(4u, 20u);
+  const uint64_t seeds = sampled(2u, 20u);
   for (uint64_t seed = 1; seed <= seeds; ++seed) {
     acknowledged += many_lives(seed, 10).second;
     if (testing::Test::HasFailure()) return;
