@@ -174,12 +174,13 @@ class RealPages(unittest.TestCase):
         for section in long.split("\n### ")[1:]:
             self.assertRegex(section, r"Version \d")
 
-    def test_the_headline_has_the_figures_of_the_table(self):
+    def test_the_headline_has_the_figures_of_the_summary(self):
         readme, results = self.readme, self.results
-        headline = r"creates (\S+) files of 4 KiB per second \(four programs, no `fsync`\) and writes (\S+) MiB/s"
+        headline = r"creates (\S+) files of 4 KiB per second \(four programs\) and writes (\S+) MiB/s"
         files, mib = re.search(headline, " ".join(readme.split())).groups()
-        self.assertIn(f"| the same, four programs | files/s | {files} |", results)
-        self.assertEqual(2, results.count(f"| write a large file | MiB/s | {mib} |"))
+        summary = results.partition("\n## Files")[0]
+        self.assertIn(f"| create files of 4 KiB, four programs | files/s | {files} |", summary)
+        self.assertIn(f"| write a large file | MiB/s | {mib} |", summary)
 
 
 if __name__ == "__main__":
