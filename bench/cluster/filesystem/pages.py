@@ -123,9 +123,9 @@ def summary(run: Run) -> str:
 
 
 def losses(run: Run) -> str:
-    """The rows of the main table in which a peer is faster."""
+    """The rows of the main table in which a peer is faster in every repetition."""
     if rows := {workload: title for workload, title in ROWS.items() if verdict(run, workload) == "slower"}:
-        return "A peer is faster in these rows of the [shorter runs](#files):\n\n" + grid(run, rows, [CAIRN, MOOSEFS, SEAWEEDFS])
+        return "Beyond the noise, a peer is faster in these rows of the [shorter runs](#files):\n\n" + grid(run, rows, [CAIRN, MOOSEFS, SEAWEEDFS])
     return "In the [shorter runs](#files), no peer is faster beyond the noise."
 
 
