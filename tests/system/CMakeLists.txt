@@ -212,7 +212,7 @@ cairn_system_test(snapshot_backup_long_test snapshot_backup_test.py LABELS long
 cairn_system_test(mirror_test mirror_test.py LABELS ci READS docs/mirror.md docs/streams.md tests/fuzz/corpus/stream)
 cairn_system_test(mirror_programs_test mirror_programs_test.py LABELS long READS deploy/examples)
 cairn_system_test(mirror_pipes_test mirror_pipes_test.py LABELS ci)
-cairn_system_test(snapshot_programs_test snapshot_programs_test.py LABELS ci READS deploy/examples)
+cairn_system_test(snapshot_programs_test snapshot_programs_test.py LABELS long READS deploy/examples)
 cairn_system_test(snapshot_programs_long_test snapshot_programs_test.py LABELS long
   ARGS postgresql_starts_from_a_snapshot READS deploy/examples)
 cairn_system_test(survival_test survival_test.py LABELS ci)

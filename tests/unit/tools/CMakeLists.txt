@@ -4,7 +4,7 @@ cairn_script_test(NAME style_test SCRIPT style_test.py READS .clang-format tests
 cairn_script_test(NAME upgraded_packages_test SCRIPT upgraded_packages_test.py)
 cairn_script_test(NAME pod_zone_test SCRIPT pod_zone_test.py READS deploy/container/cairn-zone)
 cairn_script_test(NAME budget_test SCRIPT budget_test.py LABELS ci)
-cairn_script_test(NAME compiler_cache_test SCRIPT compiler_cache_test.py LABELS ci)
+cairn_script_test(NAME compiler_cache_test SCRIPT compiler_cache_test.py LABELS long)
 cairn_script_test(NAME flaky_test SCRIPT flaky_test.py LABELS ci READS tests/support/races.py tests/system/local_cluster.py)
 cairn_script_test(NAME run_script_test SCRIPT run_script_test.py LABELS long)
 
