@@ -96,7 +96,8 @@ TEST_P(StoreCrash, AtEveryOperationKeepingARandomPart) {
 
 TEST(StoreCrashAgain, CrashAfterCrashOfRandomWork) {
   set_log_level(LogLevel::kOff);
-  for (uint64_t seed = 1; seed <= sampled(2u, 12u); ++seed) {
+  // The sample has both key-value stores, and both values of each option.
+  for (uint64_t seed = sampled(3u, 1u); seed <= sampled(4u, 12u); ++seed) {
     SCOPED_TRACE(seed);
     OpenKv kv = seed % 3 == 0 ? kLevelDb : open_memory_store;
     StoreUnderTest t({DiskKind::kMemory, kv, 16 * kKiB, "", seed % 2 == 0, seed % 4 >= 2}, seed);
