@@ -140,7 +140,7 @@ def a_cluster_is_created_and_grows():
         assert not (control.home / "typo").exists()
         control.run("cairn cluster init other")
         assert "another cluster" in control.play("--limit node4 -e cairn_authority=~/other", check=False)
-        assert "--force" in control.play("--limit node4 -e cairn_domain=rack-3", check=False), "a change is not ignored"
+        assert "--restart when" in control.play("--limit node4 -e cairn_domain=rack-3", check=False), "a change is not ignored"
         (control.home / "cairn-authority/ansible/chunkserver-node4.token").unlink()
         hosts["node4"].run("sed -i /^advertise/s/10.0.0.4/10.0.0.3/ /etc/cairn/chunkserver.toml")
         assert "is a clone" in control.play("--limit node4", check=False)
