@@ -38,6 +38,7 @@ DiskLeveller::DiskLeveller(World& world, DataDisks& disks, MoveGate& gate, PartW
       part_watch_(part_watch),
       routing_(std::move(routing)),
       moving_(world.executor()),
+      removing_(world.executor()),
       wanted_(world.executor()),
       tasks_(world.executor(), world.clock()) {}
 
@@ -48,6 +49,17 @@ void DiskLeveller::start() {
 
 Task<void> DiskLeveller::stop() {
   co_await tasks_.stop();
+}
+
+Task<void> DiskLeveller::wait_for_removal() {
+  (void)co_await removing_.lock();
+}
+
+Task<Result<void>> DiskLeveller::remove_spare(ReplicaStatus spare, uint32_t from, uint32_t keeper) {
+  const Mutex::Permit permit = co_await removing_.lock();
+  if (!usable(keeper)) co_return ErrorCode::kConflict;
+  const Result<void> removed = co_await disks_.ask(from, store(from).remove(spare.chunk, spare.version));
+  co_return removed;
 }
 
 Task<void> DiskLeveller::run() {
@@ -234,7 +246,7 @@ Task<Result<void>> DiskLeveller::check_served(ChunkId chunk, uint32_t from) {
   Result<ReplicaStatus> leftover = co_await disks_.ask(from, store(from).status(chunk));
   Result<ReplicaStatus> served = co_await disks_.ask(**number, store(**number).status(chunk));
   if (leftover && served && served->complete && !is_newer(*leftover, *served))
-    (void)co_await disks_.ask(from, store(from).remove(chunk, leftover->version));
+    (void)co_await remove_spare(*leftover, from, **number);
   co_return ErrorCode::kNotFound;
 }
 
@@ -250,14 +262,13 @@ Task<Result<void>> DiskLeveller::switch_to_copy(ReplicaStatus copied, uint32_t f
   Result<void> done = Error(ErrorCode::kConflict);
   if (idle) done = co_await unchanged(copied, to);
   if (done) done = co_await unchanged(copied, from);
-  if (done && !usable(to)) done = Error(ErrorCode::kConflict);
   if (done) {
-    done = co_await disks_.ask(from, store(from).remove(chunk, copied.version));
+    done = co_await remove_spare(copied, from, to);
     if (!usable(from)) done = Result<void>();
   }
   if (done) routing_.redirect(chunk, to);
   gate_.open();
-  if (!done && usable(from)) (void)co_await disks_.ask(to, store(to).remove(chunk, copied.version));
+  if (!done) (void)co_await remove_spare(copied, to, from);
   if (done) co_await part_watch_.check(chunk);  // the copy of a sibling may have begun during the switch
   co_return done;
 }

@@ -47,6 +47,9 @@ class DiskLeveller {
   void remove_leftovers();
   // Moves the part if it shares a disk with another part of its chunk, and a disk without one has space.
   Task<void> separate(ChunkId part);
+  // Waits until a running removal of a spare copy has ended. If the disk with the other copy has just failed, a listing
+  // must not show the spare copy: the masters would count a replica that is about to vanish.
+  Task<void> wait_for_removal();
   Task<void> stop();
 
  private:
@@ -77,6 +80,8 @@ class DiskLeveller {
   // busy, or if the copy's disk has failed. After an error it removes the copy, unless the original's disk has
   // failed.
   Task<Result<void>> switch_to_copy(ReplicaStatus copied, uint32_t from, uint32_t to);
+  // Removes one of two copies. Fails with kConflict if `keeper`, which has the other copy, has failed.
+  Task<Result<void>> remove_spare(ReplicaStatus spare, uint32_t from, uint32_t keeper);
   // Returns the chunk's state at the source when the copy began.
   Task<Result<ReplicaStatus>> copy(ChunkId chunk, uint32_t from, uint32_t to);
   // Lets the copy share blocks with its relatives in `to`. Returns the ranges that it still lacks.
@@ -95,6 +100,7 @@ class DiskLeveller {
   TimePoint paused_until_{};    // for levelling, not for draining
   std::vector<ChunkId> after_;  // by directory number: the last chunk that was looked at
   Mutex moving_;                // one move at a time, from the choice of its target on
+  Mutex removing_;              // held by remove_spare()
   Condition wanted_;
   TaskGroup tasks_;
 };

@@ -388,6 +388,12 @@ Task<Result<void>> StoreSet::abandon_install(ChunkId chunk, uint64_t version) {
 
 // ---- requests for many chunks
 
+Task<Result<ChunkPage>> StoreSet::list(ChunkId after, size_t limit) {
+  co_await leveller_.wait_for_removal();
+  Result<ChunkPage> page = co_await listing_.list(after, limit);
+  co_return page;
+}
+
 Task<std::vector<Result<WriteResult>>> StoreSet::sync(std::vector<SyncItem> items) {
   std::vector<Result<WriteResult>> results(items.size(), Result<WriteResult>(Error(ErrorCode::kNotFound)));
   std::map<uint32_t, std::vector<size_t>> by_directory;  // the items of each

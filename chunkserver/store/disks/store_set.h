@@ -50,7 +50,7 @@ class StoreSet final : public ChunkStore {
   Task<Result<ChunkMap>> map(ChunkId chunk, uint64_t version) override;
   Task<Result<ReplicaStatus>> status(ChunkId chunk) override;
   // May omit a chunk that is being moved, or show the state of its copy. status() asks the directory that serves it.
-  Task<Result<ChunkPage>> list(ChunkId after, size_t limit) override { return listing_.list(after, limit); }
+  Task<Result<ChunkPage>> list(ChunkId after, size_t limit) override;
   Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length,
                             VerifiedBlocks* verified) override;
   Task<Result<std::vector<ChunkId>>> relatives(ChunkId chunk, uint64_t version) override;

@@ -453,6 +453,36 @@ TEST(StoreSetMove, ADiskThatHangsAtAnyStepDoesNotStopOtherMoves) {
   EXPECT_GT(steps, 5u);
 }
 
+// Lets the target of a move fail after `steps` steps. Returns whether the original has stayed.
+bool stays_after_failure(uint64_t steps) {
+  MemoryDisk disk;
+  LocalWorld world{disk, 5};
+  std::vector<StoreOptions> options;
+  for (const char* folder : {"/d1", "/d2"})
+    options.push_back({.folder = folder, .open_kv = open_memory_store, .segment_size_bytes = kMiB, .reserve_bytes = 0});
+  const std::unique_ptr<ChunkStore> set = world.wait(StoreSet::open_set(world, options, kTestIdentity)).value();
+  EXPECT_TRUE(world.wait(create_empty(*set->disks()[0], ChunkId(1), 1)));
+  EXPECT_TRUE(world.wait(set->disks()[0]->seal(ChunkId(1), 1, 1)));
+  EXPECT_TRUE(world.wait(set->drain_disk("/d1", true)));
+  for (uint64_t i = 0; i < steps; ++i)
+    world.step(false);
+  set->disks()[1]->fail(Error(ErrorCode::kIo, "the disk was pulled out"));
+  const size_t listed = world.wait(set->list({}, 10)).value().chunks.size();
+  world.run_for(1s);
+  const uint64_t kept = set->disks()[0]->space().chunks;
+  EXPECT_EQ(listed, kept) << "after " << steps << " steps";
+  world.drop_everything();
+  return kept > 0;
+}
+
+// The masters ask for this listing to learn what the disk has taken along.
+TEST(StoreSetMove, AListingAfterTheTargetsFailureShowsOnlyWhatStays) {
+  uint64_t steps = 0;
+  while (stays_after_failure(steps))
+    ASSERT_LT(++steps, 1000u);
+  EXPECT_GT(steps, 5u);
+}
+
 // The first of two relatives waits for its switch while the second is copied.
 TEST_F(StoreSetMoveTest, TheOriginalStaysIfTheTargetFails) {
   ASSERT_TRUE(open());
