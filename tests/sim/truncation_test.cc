@@ -147,6 +147,41 @@ TEST(Truncation, ThatTimedOutIsNotOvertakenByAnAppend) {
   EXPECT_EQ(flatten(**read).view(), "line");
 }
 
+Task<Result<void>> write_and_commit(FS& fs, OpenFile file) {
+  Result<void> done = co_await fs.write(file.handle, 0, Buffer::copy_of("line"));
+  if (done) done = co_await fs.sync_all(kNever);
+  co_return done;
+}
+
+Task<Result<void>> reopen_and_sync(FS& fs, InodeId inode) {
+  const Result<FS::Opened> opened = co_await fs.open(inode, {.write = true});
+  if (!opened) co_return opened.error();
+  const Result<void> synced = co_await fs.fsync(opened->handle, false);
+  co_await fs.release(opened->handle);
+  co_return synced;
+}
+
+// A returned chunkserver joins the chunk, so the masters refuse the seal, and the writer asks for the new version.
+TEST(Truncation, ByAnotherMountDuringARefusedSealIsNoLoss) {
+  for (int i = 0; i < 12; ++i) {
+    SimClusterOptions options{.mounts = 2};
+    options.client.names_local = true;
+    SimCluster cluster(i + 1, options);
+    ASSERT_TRUE(cluster.start());
+    cluster.server(0).crash(Crash::kProcess);
+    const OpenFile file = *cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "log"); }).value();
+    ASSERT_TRUE(cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_commit(fs, file); }).value());
+    cluster.start_server(0);
+    cluster.simulator().run_for(3s);
+    cluster.mount_node(0).spawn(cluster.file_system(0)->release(file.handle));
+    cluster.simulator().run_for(i * 5ms);
+    const auto truncate = [&](FS& fs) { return fs.set_attributes(file.inode, {.size = 0}); };
+    ASSERT_TRUE(cluster.run<Result<AttributesView>>(1, truncate).value());
+    cluster.simulator().run_for(100ms);
+    EXPECT_TRUE(cluster.run<Result<void>>(0, [&](FS& fs) { return reopen_and_sync(fs, file.inode); }).value()) << i;
+  }
+}
+
 TEST(Truncation, BesideAWriterOfTheSameMountFailsNothingAndLeavesWholeLines) {
   for (uint64_t seed = 1; seed <= 4; ++seed) {
     SimClusterOptions options{.mounts = 2};

@@ -238,18 +238,16 @@ Task<bool> Committer::cut_answered(TimePoint until) {
 
 // The master may have bumped the version of a chunk before the commit arrived, for example for a replica that has
 // returned. Returns true if so: then the new version is known, writes that a replica may lack are sent again, and the
-// commit can be repeated. A reader may have noticed this earlier, and dropped committed chunks.
+// commit can be repeated. The same holds if a reader or a recall has retired a committed chunk meanwhile.
 Task<bool> Committer::ask_versions(Versions refused, WriteErrors::Moment began, TimePoint until) {
   bool moved = false;
   for (const auto& [index, version] : refused) {
-    const WrittenChunk* chunk = chunks_.find(index);
-    if (chunk) {
-      std::shared_ptr<ChunkWriter> writer = chunk->writer;
+    if (const WrittenChunk* chunk = chunks_.find(index)) {
+      const std::shared_ptr<ChunkWriter> writer = chunk->writer;
       co_await writer->refused_as_old(version, until);
       moved = moved || (!writer->broken() && writer->version() > version);
-    } else {
-      moved = true;
     }
+    moved = moved || !chunks_.contains(index);
   }
   co_return moved && !errors_.any_since(began);
 }
