@@ -18,6 +18,9 @@ namespace cairn {
 namespace {
 constexpr Duration kCapabilityAge = std::chrono::minutes(20);  // they are valid for an hour
 constexpr Duration kRepairPause = std::chrono::milliseconds(200);
+// The leader has made the truncation already. Another change may wait for a recall, which waits for this chunk.
+constexpr Duration kTruncationWait = std::chrono::seconds(3);
+constexpr Duration kTruncationPause = std::chrono::milliseconds(1);
 constexpr Duration kCheckLossEvery = std::chrono::seconds(5);
 constexpr Duration kAnotherWithin = std::chrono::seconds(1);
 constexpr Backoff kAnotherPauses(10ms, 2s);
@@ -29,7 +32,7 @@ ChunkWriter::ChunkWriter(World& world, ChunkMaster& master, ServerPool& servers,
     : world_(world),
       master_(master),
       servers_(servers),
-      owner_(owner),
+      owner_(std::move(owner)),
       spares_(std::move(spares)),
       grant_(std::move(grant)),
       writes_(sequence),
@@ -418,7 +421,7 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::o
                                  .error = error ? static_cast<uint16_t>(error->code) : uint16_t{0}};
     auto reply = co_await master_.replica_failed(std::move(request));
     if (!reply && !is_temporary(reply.code())) {
-      break_with(reply.error());
+      co_await break_with(reply.error());
       break;
     }
     if (!reply) {
@@ -522,10 +525,17 @@ void ChunkWriter::note_synced(uint64_t sequence) {
   changed_.notify_all();
 }
 
-void ChunkWriter::break_with(Error error) {
-  if (broken_) return;
-  broken_ = error.in("chunk " + to_string(grant_.chunk) + ", " + std::to_string(writes_.bytes()) +
-                     " bytes of which were not on disk");
+// An open with O_TRUNC may have removed the chunk. The answer to that open retires this writer, and nothing is lost.
+Task<void> ChunkWriter::break_with(Error refusal) {
+  const bool is_gone = refusal.code == ErrorCode::kStale || refusal.code == ErrorCode::kNotFound;
+  const TimePoint until = world_.clock().now() + kTruncationWait;
+  while (is_gone && !retired_ && owner_.is_changing && owner_.is_changing() && world_.clock().now() < until) {
+    const Result<void> slept = co_await tasks_.sleep_for(kTruncationPause);
+    if (!slept) break;
+  }
+  if (retired_) refusal.code = ErrorCode::kCancelled;
+  broken_ = refusal.in("chunk " + to_string(grant_.chunk) + ", " + std::to_string(writes_.bytes()) +
+                       " bytes of which were not on disk");
   report_change();
   writes_.lose_all();
   changed_.notify_all();

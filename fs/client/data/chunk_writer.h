@@ -38,6 +38,8 @@ class ChunkWriter {
   struct Owner {
     InodeId inode;
     uint64_t index = 0;
+    // Whether a change of the file by this mount has no answer yet. May be empty.
+    std::function<bool()> is_changing = {};
   };
   // The source of replacements for a new chunk that has too few servers left. See GrantPool.
   struct Spares {
@@ -49,8 +51,13 @@ class ChunkWriter {
   ChunkWriter(World& world, ChunkMaster& master, ServerPool& servers, Owner owner, ChunkGrant grant, uint64_t sequence,
               uint64_t length, uint32_t limit, Spares spares = {});
 
-  // Reports changes to `news` from now on; null: to no one.
+  // Reports changes to `news` from now on.
   void report_to(ChunkNews* news);
+  // The file no longer needs the writes that are not durable. Ends the reports. A later refusal gives kCancelled.
+  void retire() {
+    news_ = nullptr;
+    retired_ = true;
+  }
 
   // Takes ranges of the file within this chunk, and sends them in as few messages as the link permits, after all
   // earlier writes. Delivery::kSynced also syncs those. The ranges' memory is released when they are durable or lost. A
@@ -157,7 +164,8 @@ class ChunkWriter {
   Task<bool> take_another();
   void note_synced(uint64_t sequence);
   void note_acks(const std::vector<ReplicaAck>& acks);
-  void break_with(Error error);
+  // Gives up the writes that are not durable, after the masters' final refusal.
+  Task<void> break_with(Error refusal);
   // On a hard mount, decides whether waiting can still help after the masters' `refusal` of a repair.
   Task<void> judge_refusal(Error refusal);
   // The servers are full, or the chunk is lost: ends the waits that have patient deadlines.
@@ -186,6 +194,7 @@ class ChunkWriter {
   std::map<ServerId, uint64_t> incarnations_;
   std::map<ServerId, uint64_t> synced_by_;  // with the current version
   TimePoint granted_at_{};
+  bool retired_ = false;
   bool repairing_ = false;
   bool lacks_room_ = false;  // its servers had no free space for the last writes
   SpaceWait space_{master_.patience()};

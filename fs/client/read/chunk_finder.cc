@@ -92,6 +92,10 @@ Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index, RequestId call) {
     place.sequence = open->last_sequence();
     place.own = true;
     Result<void> accepted = co_await open->wait_accepted(shared_.master.request_deadline(call));
+    if (accepted.failed_with(ErrorCode::kCancelled) && inode_.writer() && inode_.writer()->chunk(index) != open) {
+      Result<ChunkPlace> again = co_await find(index, call);  // a truncation has dropped the chunk meanwhile
+      co_return again;
+    }
     if (!accepted) co_return accepted.error();
     co_await open->renew_capability();
     place.chunk = open->grant().chunk;

@@ -40,6 +40,10 @@ Task<Result<bool>> ChunkOpener::may_be_there(uint64_t index, TimePoint until) {
   co_return *next == index;
 }
 
+ChunkWriter::Owner ChunkOpener::owner_of(uint64_t index) const {
+  return {.inode = inode_.id(), .index = index, .is_changing = [&inode = inode_] { return inode.changing > 0; }};
+}
+
 Task<Result<WrittenChunk>> ChunkOpener::open_committed(uint64_t index, TimePoint deadline, SessionId session) {
   OpenChunkRequest request;
   request.inode = inode_.id();
@@ -60,8 +64,7 @@ Task<Result<WrittenChunk>> ChunkOpener::open_committed(uint64_t index, TimePoint
   WrittenChunk opened;
   opened.committed_version = reply->grant.version;
   opened.committed_length = static_cast<uint32_t>(reply->length);
-  opened.writer = std::make_shared<ChunkWriter>(shared_.world, shared_.master, shared_.servers,
-                                                ChunkWriter::Owner{.inode = inode_.id(), .index = index},
+  opened.writer = std::make_shared<ChunkWriter>(shared_.world, shared_.master, shared_.servers, owner_of(index),
                                                 std::move(reply->grant), reply->sequence, reply->length, reply->limit);
   co_return opened;
 }
@@ -77,8 +80,7 @@ Task<Result<WrittenChunk>> ChunkOpener::make_new(uint64_t index, TimePoint deadl
   };
   spares.give_back = [&grants](ChunkId chunk) { grants.give_back({chunk}); };
   WrittenChunk made;
-  made.writer = std::make_shared<ChunkWriter>(shared_.world, shared_.master, shared_.servers,
-                                              ChunkWriter::Owner{.inode = inode_.id(), .index = index},
+  made.writer = std::make_shared<ChunkWriter>(shared_.world, shared_.master, shared_.servers, owner_of(index),
                                               std::move(*grant), 0, 0, UINT32_MAX, std::move(spares));
   co_return made;
 }

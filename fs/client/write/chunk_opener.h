@@ -33,6 +33,7 @@ class ChunkOpener {
   void forget_holes() { holes_.clear(); }
 
  private:
+  ChunkWriter::Owner owner_of(uint64_t index) const;
   // Whether the masters may have a chunk at `index`. Asks them only if their last answer had no chunk.
   Task<Result<bool>> may_be_there(uint64_t index, TimePoint until);
   // Opens a chunk that the masters have. Its writer is null if there is none.

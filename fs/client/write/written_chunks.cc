@@ -95,7 +95,7 @@ void WrittenChunks::retire(uint64_t index) {
                         .sequence = writer.last_sequence(),
                         .length = writer.length()};
   }
-  writer.report_to(nullptr);
+  writer.retire();
   news_.changed.erase(index);
   overwritten_.erase(index);
   if (let_go_ && let_go_->size() == kLetGoMax) let_go_.reset();

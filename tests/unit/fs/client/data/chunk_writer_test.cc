@@ -109,10 +109,10 @@ class RefusingMaster final : public ChunkMaster {
 };
 
 struct WritingClient {
-  WritingClient(World& world, ChunkGrant grant, ChunkWriter::Spares spares)
+  WritingClient(World& world, ChunkWriter::Owner owner, ChunkGrant grant, ChunkWriter::Spares spares)
       : master(world.clock()),
         servers(world, {}),
-        writer(world, master, servers, {}, std::move(grant), 0, 0, UINT32_MAX, std::move(spares)) {}
+        writer(world, master, servers, std::move(owner), std::move(grant), 0, 0, UINT32_MAX, std::move(spares)) {}
   RefusingMaster master;
   ServerPool servers;
   ChunkWriter writer;
@@ -137,7 +137,8 @@ class ChunkWriterTest : public testing::Test {
     }
     nodes_.insert(nodes_.begin(), &sim_.add_node("client"));
     nodes_.front()->start([this, grant](World& world) {
-      auto client = std::make_shared<WritingClient>(world, grant, spares_);
+      const ChunkWriter::Owner owner{.inode = InodeId(3), .is_changing = [this] { return is_changing_; }};
+      auto client = std::make_shared<WritingClient>(world, owner, grant, spares_);
       writer_ = &client->writer;
       master_ = &client->master;
       return client;
@@ -164,6 +165,15 @@ class ChunkWriterTest : public testing::Test {
     nodes_.front()->spawn(write_all(writer_, std::move(list), &nodes_.front()->clock(), &done));
     EXPECT_TRUE(sim_.run_until([&] { return done; }, 10s));
   }
+  // Begins a sync that needs a repair, which the masters refuse while a change of the file has no answer.
+  void refuse_during_change(ErrorCode refusal, std::optional<Result<void>>* synced) {
+    start();
+    replicas_.at("tcp:c1:9410").full = true;
+    master_->refusal = refusal;
+    is_changing_ = true;
+    nodes_.front()->spawn(write_and_sync(writer_, &nodes_.front()->clock(), synced));
+    sim_.run_for(1s);
+  }
   void expect_everywhere(std::string_view bytes) {
     for (const auto& [address, replica] : replicas_)
       EXPECT_TRUE(replica.bytes == bytes) << address;
@@ -173,6 +183,7 @@ class ChunkWriterTest : public testing::Test {
   Replicas replicas_;
   std::vector<SimNode*> nodes_;  // begins with the client
   ChunkWriter::Spares spares_;
+  bool is_changing_ = false;
   ChunkWriter* writer_ = nullptr;
   RefusingMaster* master_ = nullptr;
 };
@@ -209,6 +220,24 @@ TEST_F(ChunkWriterTest, FullServersAreReportedAsNoSpaceAtTheDeadline) {
   EXPECT_TRUE(synced->failed_with(ErrorCode::kNoSpace)) << synced->error().message();
   EXPECT_EQ(master_->last_failure.error, static_cast<uint16_t>(ErrorCode::kNoSpace));
   EXPECT_EQ(master_->last_failure.reason, "no_space");  // masters of 0.4.0 look for this
+}
+
+TEST_F(ChunkWriterTest, AChunkThatATruncationHasRemovedIsNoLoss) {
+  std::optional<Result<void>> synced;
+  refuse_during_change(ErrorCode::kNotFound, &synced);
+  ASSERT_FALSE(synced);
+  is_changing_ = false;
+  writer_->retire();
+  sim_.run_for(10ms);
+  EXPECT_TRUE(synced && synced->failed_with(ErrorCode::kCancelled));
+}
+
+// That change may wait for a recall, which waits for the sync.
+TEST_F(ChunkWriterTest, AChunkThatIsGoneBreaksAlthoughAnotherChangeHasNoAnswer) {
+  std::optional<Result<void>> synced;
+  refuse_during_change(ErrorCode::kStale, &synced);
+  sim_.run_for(3s);
+  EXPECT_TRUE(synced && synced->failed_with(ErrorCode::kStale));
 }
 
 Task<void> ask_for_new_chain(ChunkWriter* writer, TimePoint deadline, bool* returned) {
