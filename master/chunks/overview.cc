@@ -293,10 +293,11 @@ std::vector<Warning> Overview::warnings() const {
 }
 
 std::pair<uint64_t, uint64_t> Overview::space_of_all() const {
-  std::vector<uint64_t> sizes, rooms;
-  for (const ServerStatus& server : servers()) {
-    sizes.push_back(server.space.total_bytes);
-    rooms.push_back(server.space.free_bytes);
+  std::vector<PlacedRoom> sizes, rooms;
+  const ClusterView view = room_.servers.view();
+  for (const ServerView& server : view.servers()) {
+    sizes.push_back({&server.domain, server.total_bytes});
+    rooms.push_back({&server.domain, server.free_bytes});
   }
   const Goal goal = room_.core.machine().cluster().default_goal;
   const uint8_t least = needed_for_writing();
@@ -318,13 +319,13 @@ Overview::Space Overview::compute_space(Goal goal, uint8_t min_copies) const {
   const std::vector<const ServerView*> takers = can_write(view, short_chunk(least)).takers;
   const auto has_label = [label](const ServerView* server) { return server->has_label(label); };
   const bool by_label = std::ranges::count_if(takers, has_label) >= goal.servers_needed();
-  std::vector<ServerId> servers;
-  std::vector<uint64_t> total, room;
+  std::vector<const ServerView*> servers;
+  std::vector<PlacedRoom> total, room;
   for (const ServerView& server : view.servers()) {
     if (!server.is_alive() || (by_label && !server.has_label(label))) continue;
-    servers.push_back(server.server);
-    total.push_back(server.total_bytes);
-    room.push_back(std::ranges::binary_search(takers, &server) ? server.free_bytes : 0);
+    servers.push_back(&server);
+    total.push_back({&server.domain, server.total_bytes});
+    room.push_back({&server.domain, std::ranges::binary_search(takers, &server) ? server.free_bytes : 0});
   }
   const uint32_t there = std::min<uint32_t>(least, static_cast<uint32_t>(total.size()));
   const uint64_t free =
@@ -333,8 +334,9 @@ Overview::Space Overview::compute_space(Goal goal, uint8_t min_copies) const {
   const auto saved =
       by_label && label != 0 ? 0 : static_cast<int64_t>(room_.core.machine().counters().cold.saved_bytes);
   const uint64_t gained = goal.data_bytes(static_cast<uint64_t>(std::max<int64_t>(saved, 0)));
-  return {
-      .total = storable_bytes(std::move(total), goal, there) + gained, .free = free, .until = room_.now() + kSpaceKept};
+  // While a domain takes no chunks, the copies spread differently, and more may fit than with all domains.
+  const uint64_t capacity = std::max(storable_bytes(std::move(total), goal, there) + gained, free);
+  return {.total = capacity, .free = free, .until = room_.now() + kSpaceKept};
 }
 
 std::vector<ReplicaInfo> Overview::replicas(const ChunkRecord& chunk) const {

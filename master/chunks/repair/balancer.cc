@@ -136,12 +136,15 @@ bool Balancer::frees_room() const {
   return moves_some() || rests_since_ <= room_.need.began();  // no pass since writers began to wait
 }
 
-uint64_t Balancer::storable_when_level(const std::vector<ServerId>& servers, Goal goal, uint8_t min_copies) const {
+uint64_t Balancer::storable_when_level(std::span<const ServerView* const> servers, Goal goal,
+                                       uint8_t min_copies) const {
   const CounterRecord counters = room_.core.machine().counters();
   if (!moves_some() || room_.core.machine().cluster().balance_off) return 0;
   const uint64_t bytes_of_chunk = counters.allocated_bytes / std::max<uint64_t>(counters.chunks, 1);
   std::vector<ServerRoom> counted;
-  for (ServerId id : servers) {
+  std::vector<PlacedRoom> rooms;
+  for (const ServerView* in_view : servers) {
+    const ServerId id = in_view->server;
     const LiveServer* server = room_.servers.find(id);
     if (!room_.servers.alive(id) || server->draining || room_.servers.in_maintenance(*server)) continue;
     const SpaceReport& space = server->space;
@@ -152,10 +155,12 @@ uint64_t Balancer::storable_when_level(const std::vector<ServerId>& servers, Goa
                        .free_bytes = space.total_bytes - std::min(space.total_bytes, used),
                        .movable_bytes = chunks,
                        .missing_bytes = counters.allocated_bytes - std::min(counters.allocated_bytes, chunks)});
+    rooms.push_back({.domain = &in_view->domain});
   }
   if (counted.size() <= goal.servers_needed()) return 0;  // each chunk is on all of them
-  std::vector<uint64_t> rooms = levelled(counted);
-  std::erase_if(rooms, [](uint64_t room) { return room < kLeastRoomBytes; });
+  const std::vector<uint64_t> free_bytes = levelled(counted);
+  for (size_t i = 0; i < rooms.size(); ++i)
+    rooms[i].bytes = free_bytes[i] < kLeastRoomBytes ? 0 : free_bytes[i];
   return storable_bytes(std::move(rooms), goal, min_copies);
 }
 

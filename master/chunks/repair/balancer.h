@@ -29,7 +29,7 @@ class Balancer {
   bool active() const { return running_ > 0; }
   // How much can still be written to files with this goal when these servers are equally full. 0 if no chunks are
   // moving.
-  uint64_t storable_when_level(const std::vector<ServerId>& servers, Goal goal, uint8_t min_copies) const;
+  uint64_t storable_when_level(std::span<const ServerView* const> servers, Goal goal, uint8_t min_copies) const;
   // True if chunks are moving off fuller servers, or may begin to.
   bool frees_room() const;
 
