@@ -24,7 +24,7 @@ uint64_t fitting_bytes(std::vector<uint64_t> rooms, size_t copies) {
 }
 
 // Fills the servers with copies in different groups, until too few groups have space. Returns the bytes that fit.
-// `group_of` names a server's group; 0: the server is a group by itself.
+// `group_of` names a server's group; 0: the server is alone.
 uint64_t fill(std::vector<PlacedRoom>& servers, size_t copies, const std::function<uint64_t(const Domain&)>& group_of) {
   std::map<uint64_t, uint64_t> shared;
   std::vector<uint64_t> rooms;
