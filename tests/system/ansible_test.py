@@ -190,7 +190,9 @@ def the_previous_release_is_upgraded_under_a_writer():
         wait_for("the first number", lambda: writer.attempt("test -s /mnt/cairn/numbers")[0] == 0)
 
         upgrade(control)
-        assert OLD_VERSION not in json.dumps(control.status())
+        status = control.status()
+        assert status["format"].pop("downgrade_to") == OLD_VERSION, "the playbook must leave the way back open"
+        assert OLD_VERSION not in json.dumps(status), status
         (control.home / "cairn-release").unlink()
         build_release(control.home / "cairn-release")  # the same version again
         upgrade(control)
