@@ -168,8 +168,8 @@ std::optional<uint32_t> DataDisks::choose_apart(const std::vector<uint32_t>& sib
   return choose();
 }
 
-// Random, weighted by free space, so that a nearly full disk still gets its share, and an empty new one does not get
-// everything.
+// Random, weighted by free space, so that an empty new disk does not get everything. A chunk cannot grow beyond its
+// disk, so a disk without space for a whole chunk is chosen only if no disk has more.
 std::optional<uint32_t> DataDisks::choose(const std::vector<uint32_t>& except) {
   uint64_t total = 0;
   std::optional<uint32_t> emptiest;
@@ -178,11 +178,12 @@ std::optional<uint32_t> DataDisks::choose(const std::vector<uint32_t>& except) {
   for (uint32_t number = 0; number < size(); ++number) {
     const Member& member = *members_[number];
     if (member.out || member.draining || std::ranges::count(except, number) > 0) continue;
-    free[number] = member.store->space().free_bytes / kMiB;
+    const uint64_t free_bytes = member.store->space().free_bytes;
+    if (free_bytes >= kChunkSizeBytes) free[number] = free_bytes / kMiB;
     total += free[number];
-    if (!emptiest || free[number] > most) {
+    if (!emptiest || free_bytes > most) {
       emptiest = number;
-      most = free[number];
+      most = free_bytes;
     }
   }
   if (total == 0) return emptiest;

@@ -513,6 +513,17 @@ TEST_F(StoreSetTest, RebalancingFillsANewDiskThatIsSmallerThanTheOthers) {
   EXPECT_EQ(set->disks()[2]->space().chunks, 1u);
 }
 
+TEST_F(StoreSetTest, IfAllDisksAreNearlyFullANewChunkGoesToTheEmptiest) {
+  for (const char* folder : {"/d1", "/d3"})
+    disk.report_space(folder, {.total_bytes = kGiB, .free_bytes = 30 * kMiB});
+  disk.report_space("/d2", {.total_bytes = kGiB, .free_bytes = 60 * kMiB});
+  ASSERT_TRUE(open());
+  for (uint64_t id = 1; id <= 20; ++id) {
+    ASSERT_TRUE(write(ChunkId(id), 1, filled(100, 'a')));
+    EXPECT_TRUE(world.wait(set->disks()[1]->status(ChunkId(id)))) << id;
+  }
+}
+
 TEST_F(StoreSetTest, ThePartsOfAChunkLieOnDifferentDisks) {
   ASSERT_TRUE(open(kTestIdentity, 2));
   for (uint64_t id = 1; id <= 20; ++id) {
