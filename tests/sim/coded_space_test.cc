@@ -154,6 +154,21 @@ TEST_F(CodedSpace, AWriterOfASingleColdCopyGetsNoSpace) {
   expect_intact();
 }
 
+TEST_F(CodedSpace, AShortColdChunkIsWrittenWhileOneOfItsCopiesIsDown) {
+  SimClusterOptions options = quickly(4);
+  options.master.default_min_copies = 3;
+  start(options);
+  make("short", 100);
+  set_cold_goal("short", 2);
+  ASSERT_TRUE(soon([&] { return all_are(ColdForm::kCopies) && is_tidy(); }));
+  fill_disks(10 * kMiB);
+  cluster().server(holder("short", 0)).crash(Crash::kProcess);
+  pass(4s);
+  const TimePoint began = cluster().simulator().now();
+  EXPECT_TRUE(write("short", 0, "new"));
+  EXPECT_LT(cluster().simulator().now() - began, 5s);
+}
+
 TEST_F(CodedSpace, AWriterOfASingleColdCopyInASnapshotGetsNoSpace) {
   make("short", 100);
   for (const char* name : {"f", "short"})

@@ -197,7 +197,9 @@ Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkR
     if (room_.full.has_refused(chunk, server)) refusing.push_back(server);
   }
   const bool cold = !full && is_too_cold_to_write(record, copies);
-  if (cold) choose.room_bytes = record.allocated_bytes + kLeastRoomBytes;
+  // The copies that a cold goal has removed do not return with a server, so waiting would not help.
+  if (!full && record.goal_now().copies() < record.min_copies)
+    choose.room_bytes = record.allocated_bytes + kLeastRoomBytes;
   Result<std::vector<ServerId>> chosen = room_.servers.choose(choose, room_.core.world().random().next_u64());
   // The write would fail, and most chunks stay short. A long one must not try nearly full servers forever. But the
   // bumps so far may have failed for other reasons, so a few servers that have not refused still get one attempt.
