@@ -17,14 +17,17 @@ inline bool has_any_copy(const ChunkRecord& chunk) {
 }
 
 // Whether a complete replica with this version becomes the chunk, although the recovery has finished. It never replaces
-// data that mounts can read, or have written since: their versions are above the floor.
-inline bool takes_late_replica(const ClusterRecord& cluster, const ChunkRecord& chunk, uint64_t version) {
+// data that mounts can read, or have written since: their versions are above the floor. `level`: CounterRecord::level.
+inline bool takes_late_replica(const ClusterRecord& cluster, uint8_t level, const ChunkRecord& chunk,
+                               uint64_t version) {
   if (cluster.restore && !cluster.restore->finished) return false;
   if (chunk.refs == 0 || has_any_copy(chunk) || chunk.redundancy().is_readable()) return false;
   if (chunk.state == ChunkState::kOpen && chunk.session.value > cluster.version_floor) return false;
   if (version > chunk.version) return version < cluster.version_floor;
-  // After the acceptance, MoveReplicas and ReuseGarbage take such a replica.
-  return version == chunk.version && cluster.restore && !chunk.is_coded() && !chunk.pending;
+  // After the acceptance, MoveReplicas and ReuseGarbage take such a replica. But for an open chunk, they would wait for
+  // the replicas that the dump names, which may have been deleted since.
+  const bool is_in_time = cluster.restore || (level >= kFirstStoredLevel && chunk.state == ChunkState::kOpen);
+  return version == chunk.version && is_in_time && !chunk.is_coded() && !chunk.pending;
 }
 
 // Whether this open chunk is from an imported dump, and no chunkserver has it. It was usually deleted after the dump,

@@ -50,10 +50,20 @@ AdoptReplicas::Item adopted_item(const ReplicaStatus& status) {
           .length = status.length};
 }
 
+// An adoption leaves the record without a sequence number. Without that, the copy cannot return if it leaves again.
+Task<void> add_adopted(ChunkRoom* room, ServerId server, const std::vector<AdoptReplicas::Item>* adopted,
+                       std::vector<ChunkEntry>* unsure) {
+  for (const AdoptReplicas::Item& item : *adopted) {
+    Result<ChunkRecord> chunk = co_await room->record(item.chunk);
+    if (chunk && chunk->state == ChunkState::kSealed && chunk->sequence == 0 && is_current_on(*chunk, server))
+      unsure->push_back({item.chunk, std::move(*chunk)});
+  }
+}
+
 bool is_late_replica(const Machine& machine, const ReplicaStatus& status, const ChunkRecord& chunk) {
   if (is_part(status.chunk) || !status.complete || has_any_copy(chunk)) return false;
   if (status.version == chunk.version && status.sequence < chunk.sequence) return false;
-  return takes_late_replica(machine.cluster(), chunk, status.version);
+  return takes_late_replica(machine.cluster(), machine.counters().level, chunk, status.version);
 }
 
 // Whether AdoptReplicas refuses this replica only because it may differ from the other copies: see adopt_equal().
@@ -375,8 +385,8 @@ Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   if (!missing) co_return missing.error();
   Result<void> done = co_await follow_moves(pass, found);
   if (!found->moved_bad.empty()) co_await room_.mark_bad(server, found->moved_bad);  // even if only some have moved
-  if (done && !found->adopted.empty())
-    done = co_await restored_.adopt(server, pass->incarnation, std::move(found->adopted));
+  if (done && !found->adopted.empty()) done = co_await restored_.adopt(server, pass->incarnation, found->adopted);
+  if (done && !room_.restoring()) co_await add_adopted(&room_, server, &found->adopted, &found->unsure);
   if (done && !found->adopted_parts.empty())
     done = co_await restored_.adopt_parts(server, std::move(found->adopted_parts));
   if (done && !missing->empty()) done = co_await room_.mark(server, ReplicaState::kMissing, *missing);

@@ -81,7 +81,8 @@ Reply adopt_late_replicas(Transaction& tx, const AdoptReplicas& adopt) {
   if (!cluster || !server) return Error(ErrorCode::kNotFound, "server " + to_string(adopt.server));
   for (const AdoptReplicas::Item& item : adopt.chunks) {
     const std::optional<ChunkRecord> chunk = tx.chunk(item.chunk);
-    if (!chunk || item.complete == 0 || !takes_late_replica(*cluster, *chunk, item.version)) continue;
+    if (!chunk || item.complete == 0) continue;
+    if (!takes_late_replica(*cluster, tx.counters().level, *chunk, item.version)) continue;
     const std::optional<GarbageRecord> garbage = tx.garbage(adopt.server, item.chunk);
     if (garbage && garbage->version >= item.version) continue;  // an order to delete it may be under way
     adopt_late(tx, *chunk, item, replica_of(adopt, item, *server));

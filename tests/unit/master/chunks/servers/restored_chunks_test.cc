@@ -152,6 +152,36 @@ TEST_F(RestoredChunksTest, AnUnsealedReplicaThatIsReportedEarlyBecomesTheLastCop
   EXPECT_TRUE(servers_.record(file.chunk).is_on(other.id()));
 }
 
+TEST_F(RestoredChunksTest, ALateReplicaGivesTheRecordItsSequenceNumber) {
+  const SimServers::File file = servers_.write("f", true, 1);
+  take_export();
+  testing::SimServer& server = servers_[file.servers.front()];
+  server.chunks.clear();
+  restore();
+  servers_.run_for(20s);
+  server.kill();
+  server.hold(file.chunk, 3, kMiB, 9);
+  server.start(servers_.master);
+  servers_.run_for(3s);
+  EXPECT_EQ(servers_.record(file.chunk).sequence, 9U);
+}
+
+TEST_F(RestoredChunksTest, AChunkThatWasOpenTakesAnUnnamedReplicaAfterTheAcceptance) {
+  const SimServers::File file = servers_.write("f", false, 1);
+  take_export();
+  servers_[file.servers.front()].chunks.clear();
+  restore();
+  SimClient client(servers_.master, "after it");
+  servers_.run_for(20s);
+  ASSERT_TRUE(client.ask(AcceptRestoreRequest{}));
+  testing::SimServer& other = servers_[file.servers.front() % 3 + 1];
+  other.kill();
+  other.hold(file.chunk, 1, kMiB, 9);
+  other.start(servers_.master);
+  servers_.run_for(10s);
+  EXPECT_TRUE(servers_.record(file.chunk).is_on(other.id()));
+}
+
 TEST_F(RestoredChunksTest, ALastCopyWithLaterWritesOutdatesTheOtherGarbage) {
   const SimServers::File file = servers_.write("f", true, 2);
   testing::SimServer& newer = servers_[file.servers.front()];
