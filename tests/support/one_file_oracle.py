@@ -257,6 +257,10 @@ class Oracle:
     def gap_of_small_size(self, call):
         if call.kind == "read" and any(overlap(call, other) for other in self.on_mount(call, "link", "chmod", "utime")):
             return "a read ends at the old size beside a change of attributes"
+        # The append leaves an old size in the kernel, which then ignores all sizes until the truncation ends.
+        cuts = [cut for cut in self.on_mount(call, "truncate") if call.kind == "read" and overlap(call, cut)]
+        if any(overlap(cut, append) for cut in cuts for append in self.on_mount(call, "append")):
+            return "a read ends at the old size during a truncation that follows an append"
         if call.kind == "load" and self.elsewhere(call, "chmod") and self.call_before(call).kind == "stat":
             return "SIGBUS after another mount's chmod"
         if call.kind == "load" and self.may_be_delayed(call, "link", "chmod", "utime"):

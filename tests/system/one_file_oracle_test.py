@@ -80,6 +80,13 @@ class OneFile(unittest.TestCase):
         self.assertEqual(1, oracle.gaps.total())
         self.check(earlier, call(0, "seek", 5, 6, size=LOG), {"size": LOG + 1})
 
+    def test_only_this_mounts_truncation_may_keep_the_size_from_before_its_append(self):
+        earlier = [call(0, "append", 1, 2, values=(7,)), call(1, "append", 3, 5, values=(8,)), stat(0, 5.2, 5.5, size=LOG + 2)]
+        read = call(1, "read", 6, 7, first=LOG, values=(7,), size=LOG + 1)
+        Oracle([*earlier, call(1, "truncate", 4, 8, size=LOG + 9), read]).check()
+        with self.assertRaises(Wrong):
+            Oracle([*earlier, call(0, "truncate", 4, 8, size=LOG + 9), read]).check()
+
     def test_only_a_delayed_chmod_may_discard_a_store(self):
         def history(chmod_seconds):
             return [call(0, "append", 1, 2, values=(7,)), call(0, "store", 3, 4, first=LOG, values=(8,), synced=7), call(0, "chmod", 5, 5 + chmod_seconds)]
