@@ -265,9 +265,11 @@ void FileJudge::accept(const Machine& machine) {
   }
   kept_.clear();
   adopted_.clear();
-  // Late parts count only before the acceptance.
+  // Late parts count only before the acceptance. A lost chunk can be cloned, and a short one read from its first part.
   for (auto& [inode, file] : files_) {
-    if (file.due && !file.was_read && !disks_.has_copy(*file.due)) file.due.reset();
+    if (!file.due || disks_.has_copy(*file.due)) continue;
+    const Result<ChunkRecord> chunk = machine.chunk_uncached(file.due->chunk);
+    if (!file.was_read || (chunk && !chunk->redundancy().is_readable())) file.due.reset();
   }
 }
 
