@@ -18,12 +18,14 @@ class FileModel:
         self.unsynced = {}  # page: all its contents since it was last durable, except for the current one
         self.sizes = [0]  # all sizes since the last durable one, including that one
         self.guessed = False  # its space is uncertain: it was truncated within a page, or fallocate has reserved some
+        self.has_crashed = False  # since the last write; st_blocks may lack the dead mount's changes (docs/limits.md)
         self.mapped = set()  # pages with stores through a mapping that were not synced
 
     # ---- changes
 
     def write(self, offset, data):
         if data:
+            self.has_crashed = False
             self._change(offset, data)
             self._resize(max(self.size, offset + len(data)))
 
@@ -88,6 +90,7 @@ class FileModel:
     def adopt(self, size, pages):
         """Replaces the model by what was found after a crash."""
         self.size, self.pages = size, pages
+        self.has_crashed = True
         self.stored.update(pages)
         self.mapped.clear()
         self.synced()

@@ -348,7 +348,7 @@ class Tester:
         if way < 0.3:
             end = os.lseek(self.handle("plain")[1], 0, os.SEEK_END)
             self.expect(end == self.model.size, f"SEEK_END: {end}")
-        if self.counted and not ARGUMENTS["local"]:
+        if self.counted and not self.model.has_crashed and not ARGUMENTS["local"]:
             least, most = self.model.data_pages() * 8, len(self.model.stored) * 8
             estimated = self.model.guessed or self.servers_fail
             self.expect(least <= seen.st_blocks and (seen.st_blocks <= most or estimated),
