@@ -74,6 +74,10 @@ std::vector<std::vector<Item>> in_batches(const std::vector<Item>& items) {
   return batches;
 }
 
+struct RunningMove {
+  ServerId from, to;
+};
+
 using ChunkLock = KeyedLocks<ChunkId>::Hold;
 
 struct ChunkRoom {
@@ -137,12 +141,13 @@ struct ChunkRoom {
   Nearness& nearness;
   ServerTable servers;
   ChunkLog chunk_log;
-  Condition work;           // there may be something to repair or recover
+  Condition work;  // there may be something to repair or recover
   Condition recovered;
-  Condition repaired;           // a repair step or version bump has ended, or new work was found
-  std::set<ChunkId> running;    // chunks with a repair step or a recovery under way
-  std::set<ChunkId> cloning;    // chunks that servers are making for Unsharing, and that no record names yet
-  std::vector<ChunkId> marked;  // recently found bad or missing, or moved: repair checks them first
+  Condition repaired;                     // a repair step or version bump has ended, or new work was found
+  std::set<ChunkId> running;              // chunks with a repair step or a recovery under way
+  std::map<ChunkId, RunningMove> moving;  // those of them with a copy that is about to replace another one
+  std::set<ChunkId> cloning;              // chunks that servers are making for Unsharing, and that no record names yet
+  std::vector<ChunkId> marked;            // recently found bad or missing, or moved: repair checks them first
   Condition marked_some;
   RetryTimes<ChunkId> retry;  // of failed repairs and recoveries
   TimePoint clients_until{};  // see has_clients()

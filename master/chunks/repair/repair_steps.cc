@@ -80,7 +80,9 @@ Task<bool> RepairSteps::carry_out(RepairStep step) {
   Result<void> done;
   switch (step.kind) {
     case RepairStep::Kind::kCopy:
+      if (step.replaced) room_.moving[chunk] = {.from = *step.replaced, .to = step.target};
       done = co_await copy(step);
+      room_.moving.erase(chunk);
       break;
     case RepairStep::Kind::kDrop:
       done = co_await drop(step);

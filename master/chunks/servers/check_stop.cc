@@ -140,6 +140,22 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
   }
 }
 
+// The chunks that are moving to the server, as they will be recorded. A move can end after the server has stopped.
+std::vector<ChunkEntry> arriving_on(ServerId server, const Machine& machine,
+                                    const std::map<ChunkId, RunningMove>& moving) {
+  std::vector<ChunkEntry> entries;
+  for (const auto& [id, move] : moving) {
+    if (move.to != server) continue;
+    Result<ChunkRecord> chunk = machine.chunk_uncached(id);
+    if (!chunk || chunk->replica_on(server)) continue;
+    const auto leaving = std::ranges::find(chunk->replicas, move.from, &ReplicaRecord::server);
+    if (leaving == chunk->replicas.end() || leaving->state != ReplicaState::kCurrent) continue;
+    leaving->server = server;
+    entries.push_back({id, std::move(*chunk)});
+  }
+  return entries;
+}
+
 bool gets_new_chunks(const InodeRecord& inode) {
   const FileType type = inode.attributes.type;
   return (type == FileType::kRegular || type == FileType::kDirectory) && inode.trash_due_ms == 0;
@@ -192,16 +208,18 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
   reply.next = request.after;
   const TimePoint until = room.now() + kWork;
   while (!reply.last && room.now() < until) {
-    auto ask = [servers, request, reply, inodes_matter,
-                takers_max](Machine& machine) mutable -> Result<CheckStopReply> {
+    auto ask = [servers, request, reply, inodes_matter, takers_max,
+                moving = room.moving](Machine& machine) mutable -> Result<CheckStopReply> {
       if (reply.next.value < kInodePages) {
+        const std::vector<ChunkEntry> arriving = arriving_on(request.server, machine, moving);
         Result<std::vector<ChunkEntry>> entries = machine.chunks_on(request.server, reply.next, kListedAtOnce);
         if (!entries) return entries.error();
+        reply.last = entries->size() < kListedAtOnce;
+        if (!entries->empty()) reply.next = entries->back().id;
+        if (reply.last) entries->insert(entries->end(), arriving.begin(), arriving.end());
         const Writability left = can_write(servers.after, whole_chunk(1));
         for (const ChunkEntry& entry : *entries)
           judge(machine, entry, servers, left, request, reply);
-        reply.last = entries->size() < kListedAtOnce;
-        if (!entries->empty()) reply.next = entries->back().id;
         if (!reply.last || !inodes_matter || reply.unreadable + reply.unwritable > 0) return reply;
         reply.next = ChunkId{kInodePages};
       }

@@ -96,6 +96,22 @@ TEST_F(CheckStopTest, OnlyCopiesKeepTheirServerRunning) {
   EXPECT_EQ(check({file.servers[0]}).unreadable, 1u);
 }
 
+TEST_F(CheckStopTest, AnOnlyCopyThatIsArrivingKeepsItsTargetRunning) {
+  const SimServers::File file = servers_.write("f", true, 1);
+  std::vector<uint64_t> others;
+  for (uint64_t id = 1; id <= 4; ++id) {
+    servers_[id].copy_delay = 8s;
+    if (id != file.servers[0]) others.push_back(id);
+  }
+  EXPECT_EQ(check(others).unreadable, 0U);
+  ASSERT_TRUE(
+      servers_.client.ask(CareForServerRequest{.server = ServerId{file.servers[0]}, .care = ServerCare::kDrain}));
+  servers_.run_for(4s);
+  ASSERT_EQ(servers_.record(file.chunk).replicas.size(), 1U);
+  ASSERT_EQ(servers_.record(file.chunk).replicas.front().server, ServerId{file.servers[0]});
+  EXPECT_EQ(check(others).unreadable, 1U);
+}
+
 TEST_F(CheckStopTest, ADamagedCopyIsNeededIfNoneIsIntact) {
   const SimServers::File file = servers_.write("f", true, 1);
   ASSERT_TRUE(servers_.client.ask(ReportBadReplicaRequest{.chunk = file.chunk,
