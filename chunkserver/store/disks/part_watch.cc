@@ -15,6 +15,8 @@ constexpr Duration kRestAfterPage = std::chrono::milliseconds(50);  // at most 1
 constexpr int kListingPauseFactor = 9;
 constexpr Duration kListingPauseMin = std::chrono::seconds(10);
 constexpr Duration kListingPauseMax = std::chrono::hours(1);
+// The most that counts for one part. A listing beside a hanging disk takes long, but the next one may be quick.
+constexpr Duration kTimeOfPartMax = std::chrono::milliseconds(20);
 constexpr uint64_t kNotCounted = UINT64_MAX;
 
 }  // namespace
@@ -62,10 +64,12 @@ Task<void> PartWatch::run() {
   for (uint64_t left_before = 0;;) {
     const TimePoint began = clock_.now();
     suspected_since_listing_began_ = false;
-    const uint64_t left = co_await separate_all();
+    int64_t listed = 0;
+    const uint64_t left = co_await separate_all(&listed);
     // A part that has arrived meanwhile may have a lower id than the listing had reached.
     apart_ = left == 0 && !suspected_since_listing_began_;
-    const Duration pause = apart_ ? Duration::zero() : (clock_.now() - began) * kListingPauseFactor;
+    const Duration took = std::min<Duration>(clock_.now() - began, listed * kTimeOfPartMax);
+    const Duration pause = apart_ ? Duration::zero() : took * kListingPauseFactor;
     while (apart_ && !tasks_.stop_requested())
       co_await suspected_.wait();
     if (std::exchange(left_before, left) != left) while_stuck_.reset();
@@ -78,12 +82,13 @@ Task<void> PartWatch::run() {
   }
 }
 
-Task<uint64_t> PartWatch::separate_all() {
+Task<uint64_t> PartWatch::separate_all(int64_t* listed) {
   uint64_t left = 0;
   ChunkId after(kFirstPartId.value - 1);
   for (;;) {
     const Result<ChunkPage> page = co_await store_.list(after, kPartsInPage);
     if (!page) co_return kNotCounted;
+    *listed += std::ssize(page->chunks);
     for (const ReplicaStatus& part : page->chunks) {
       // The parts of a chunk are listed in a row. Of each pair, it is enough to check the second.
       const bool follows_sibling = whole_of(after) == whole_of(part.chunk);

@@ -47,8 +47,8 @@ class PartWatch {
  private:
   Task<void> run();
   // Lists all parts, and separates those that share a disk. Returns how many are left, or UINT64_MAX if they were
-  // not counted.
-  Task<uint64_t> separate_all();
+  // not counted. Adds the number of listed parts to `listed`.
+  Task<uint64_t> separate_all(int64_t* listed);
   Task<bool> separate(ReplicaStatus part);
 
   Clock& clock_;

@@ -228,6 +228,25 @@ TEST_F(PhysicalDisksTest, PartsThatCannotBeSeparatedAreListedEverMoreRarely) {
   world.wait(watch.stop());
 }
 
+Task<void> hang_for_30_seconds(TaskGroup* tasks) {
+  (void)co_await tasks->sleep_for(30s);
+}
+
+TEST_F(PhysicalDisksTest, AMoveThatHangsDoesNotDelayTheNextListingForLong) {
+  start({"/a1/x"});
+  add_pairs(1);
+  int questions = 0;
+  TaskGroup tasks(world.executor(), world.clock());
+  const auto shared = [&questions](ChunkId) { return count_and_return_true(&questions); };
+  const auto separate = [&tasks](ChunkId) { return hang_for_30_seconds(&tasks); };
+  PartWatch watch(world, *store, {.may_be_shared = shared, .separate = separate});
+  watch.start([] {});
+  world.run_for(90s);
+  EXPECT_EQ(questions, 3) << "the second listing must have begun";
+  world.wait(tasks.stop());
+  world.wait(watch.stop());
+}
+
 TEST_F(PhysicalDisksTest, PartsAreApartSoonAfterASurplusOneIsRemoved) {
   start({"/a1/x", "/b1/x"});
   add_pairs(1);
