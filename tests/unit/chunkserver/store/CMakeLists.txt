@@ -23,6 +23,7 @@ cairn_test(chunk_store_test
     store_random_test.cc
     parts/store_relatives_test.cc
     parts/store_requests_test.cc
+    disks/store_set_moves_test.cc
     disks/store_set_test.cc
     space/store_space_test.cc
     store_test.cc
