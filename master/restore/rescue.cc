@@ -232,7 +232,8 @@ Result<void> attach_writes(const Machine& machine, const ImportOptions::Apply& a
   const bool is_certain = found.version > part.chunk.version ||
                           (part.chunk.session.value >= earlier_floor && std::ranges::any_of(found.servers, is_current));
   if (!is_certain && (part.frozen || part.limit != UINT32_MAX)) return {};
-  if (part.frozen && found.sequence == 0) return {};  // the higher version may be only from coding
+  // Coding raises the version without a write, so only parts of a longer chunk prove one.
+  if (part.frozen && found.sequence == 0 && found.length <= part.chunk.length) return {};
   const Result<Reply> reply = apply(AttachFound{.inode = found.inode,
                                                 .index = found.index,
                                                 .chunk = found.chunk,
