@@ -77,10 +77,8 @@ uint64_t WrittenChunks::unsynced_bytes() const {
 
 std::optional<Error> WrittenChunks::broken() {
   if (!news_.broken) return std::nullopt;
-  std::vector<uint64_t> changed(news_.changed.begin(), news_.changed.end());
-  for (uint64_t index : changed) {
-    std::optional<Error> broken = chunks_.at(index).writer->broken();
-    if (broken && !retire_if_committed(index)) return broken;  // otherwise all of it was durable, and nothing is lost
+  for (const uint64_t index : news_.changed) {
+    if (const std::optional<Error>& broken = chunks_.at(index).writer->broken()) return broken;
   }
   news_.broken = false;
   return std::nullopt;

@@ -65,7 +65,7 @@ class WrittenChunks {
   std::vector<CommitOp::Overwritten> overwritten(const std::vector<CommitOp::Chunk>& items) const;
   void forget_overwritten() { overwritten_.clear(); }
   uint64_t unsynced_bytes() const;
-  // The error of a broken chunk that has lost data. Retires broken chunks that have lost none.
+  // The error of a broken chunk, if there is one.
   std::optional<Error> broken();
 
   // ---- retiring chunks: nothing more is written to them with this version
