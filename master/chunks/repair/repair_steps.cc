@@ -119,6 +119,9 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
     if (found->version != step.version || found->state != ChunkState::kSealed) co_return Result<void>();
     // It has followed a relative since the step was planned.
     if (step.need == RepairNeed::kMove && step.replaced && !found->replica_on(*step.replaced)) co_return Result<void>();
+    // The target was drained since then. An administrator may already have learned that it can stop.
+    const LiveServer* target = room_.servers.find(step.target);
+    if (step.need == RepairNeed::kMove && target && target->draining) co_return Result<void>();
     sequence = found->sequence;
     if (needs_comparing(room_, *found)) sequence = co_await check_replicas(&room_, {step.chunk, *found});
     if (!sequence) co_return sequence.error();

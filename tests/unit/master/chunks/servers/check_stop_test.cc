@@ -110,6 +110,7 @@ TEST_F(CheckStopTest, AnOnlyCopyThatIsArrivingKeepsItsTargetRunning) {
   ASSERT_EQ(servers_.record(file.chunk).replicas.size(), 1U);
   ASSERT_EQ(servers_.record(file.chunk).replicas.front().server, ServerId{file.servers[0]});
   EXPECT_EQ(check(others).unreadable, 1U);
+  EXPECT_EQ(check({1, 2, 3, 4}).unreadable, 1U) << "the chunk must count once";
 }
 
 TEST_F(CheckStopTest, ADamagedCopyIsNeededIfNoneIsIntact) {
