@@ -197,7 +197,7 @@ void FileJudge::choose_states(JudgedFile& file, const RestoredMetadata& restored
                           });
   const bool has_failed = std::ranges::count(file.states, Cause::kFailure, &FileState::cause) > 0;
   // recovery.md: a rescue guesses the size. So the old tail can return next to this era's writes.
-  const bool may_grow = restored.is_rescue && file.has_tail && std::ranges::any_of(states, [this](const auto& state) {
+  const bool may_grow = restored.is_rescue && file.had_tail && std::ranges::any_of(states, [this](const auto& state) {
                           return state.era == era_ && state.cause != Cause::kRead;
                         });
   file.is_mixed = may_follow || may_grow || has_failed || (era_ > 0 && file.is_mixed);
@@ -327,6 +327,7 @@ void FileJudge::check_read(InodeId inode, const Content& content, const FileChun
   };
   if (has_old_sizes_ && chunk.id && chunk.limit == UINT32_MAX && !was_bumped(chunk.id))
     file.has_tail |= std::ranges::any_of(disks_.pieces_of(chunk.id), is_longer);
+  file.had_tail |= file.has_tail;
   if (file.is_mixed || file.is_settled) return;
   if (content != file.content()) record_.count("files that have lost changes in a recovery");
   if (!content.empty()) file.cut = std::min(file.cut, content.size());
@@ -358,6 +359,13 @@ void FileJudge::check_disks() {
   for (const auto& [inode, data] : kept_) {
     // limits.md: the older copy was written or recovered.
     if (!adopted_.contains(inode) && (was_bumped(data.chunk) || bumped_.contains(data.chunk))) continue;
+    // limits.md: a lost snapshot or clone, whose chunk only a deleted file still had in the restored metadata.
+    const auto was_deleted_with_chunk = [&data](const JudgedFile& other) {
+      return !other.exists && other.states.back().cause == Cause::kDelete && has_chunk(other, data.chunk);
+    };
+    const FileState* last = last_change(files_.at(inode));
+    const bool may_be_lost = !files_.at(inode).exists || (last != nullptr && last->era == era_);  // before restore()
+    if (may_be_lost && std::ranges::any_of(files_ | std::views::values, was_deleted_with_chunk)) continue;
     if (!disks_.hold(disks_.all(), data)) record_.fail("the newest data was deleted: " + describe(inode));
   }
   // A late replica replaces a chunk that has no copy.

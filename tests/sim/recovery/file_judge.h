@@ -51,6 +51,7 @@ struct JudgedFile {
   std::optional<Data> due = {};                         // the file must be readable if the disks have this
   bool was_read = false;                                // in this era
   bool has_tail = false;                                // a recovery has left later data past its end
+  bool had_tail = false;                                // a further recovery can undo the change that has removed it
   uint64_t version = 0;                                 // of its chunk's record, at the last read
 
   const Content& content() const { return states.back().content; }
