@@ -155,6 +155,21 @@ TEST_F(WritableTest, DfExpectsNoSpaceFromAServerInMaintenance) {
   }
 }
 
+// Copies in three domains use up the small server of "c" earlier, so more fits while "a" takes no chunks.
+TEST(Df, TheSizeIsNeverBelowTheFreeSpace) {
+  SimServers servers(0);
+  for (const auto& [domain, gib] : {std::pair("a", 10U), {"b", 100}, {"c", 1000}, {"c", 1000}, {"c", 100}})
+    servers.add(domain).space = {.total_bytes = gib * kGiB, .free_bytes = gib * kGiB, .stores = 1};
+  servers.run_for(3s);
+  ASSERT_TRUE(servers.client.mutate(SetGoalOp{.inode = kRootInode, .goal = 3, .min_copies = 3}));
+  const CareForServerRequest maintenance{.server = ServerId{1}, .care = ServerCare::kMaintenance, .for_ms = 600'000};
+  ASSERT_TRUE(servers.client.ask(maintenance));
+  servers.run_for(5s);
+  const StatFsReply space = servers.client.ask(StatFsRequest{.inode = kRootInode}).value();
+  EXPECT_EQ(space.free_bytes, 200 * kGiB);
+  EXPECT_EQ(space.total_bytes, space.free_bytes);
+}
+
 TEST_F(WritableTest, ADrainWarnsOfDataWithAHigherGoalThanTheDefault) {
   servers_.add();
   servers_.run_for(2s);
