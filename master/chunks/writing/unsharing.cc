@@ -36,7 +36,7 @@ struct Unsharing::Copy {
   InodeId inode;
   ChunkId copy;
   size_t waiting = 0;
-  bool found_full = false;  // a server had no space for its clone
+  bool lacks_space = false;  // a server had no space for its clone
   std::vector<Raises::Answer> made;
   std::vector<ServerId> asked;
   Condition changed;
@@ -75,7 +75,7 @@ Task<void> Unsharing::clone_at(ServerId server, std::shared_ptr<Copy> unsharing)
   if (made) {
     unsharing->made.push_back({.server = server, .incarnation = made->incarnation, .status = made->status});
   } else {
-    if (made.failed_with(ErrorCode::kNoSpace)) unsharing->found_full = true;
+    if (made.failed_with(ErrorCode::kNoSpace)) unsharing->lacks_space = true;
     room_.chunk_log.failed("master.clone_failed", made.error(), "chunk={} copy={} server={}", unsharing->part.id,
                            unsharing->copy, server);
   }
@@ -116,6 +116,9 @@ Task<Result<void>> Unsharing::clone_elsewhere(size_t missing, std::shared_ptr<Co
   for (const Raises::Answer& answer : filled)
     targets.push_back(answer.server);
   co_await clone_on(targets, unsharing);
+  // If a chosen server has just died, the next attempt may find space on another one.
+  if (!std::ranges::all_of(*chosen, [this](ServerId id) { return room_.servers.alive(id); }))
+    unsharing->lacks_space = false;
   for (ServerId server : *chosen)
     co_await give_up_at(server, part.id, part.chunk.version);
   co_return Result<void>();
@@ -190,7 +193,7 @@ Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
   if (done && unsharing->made.size() < wanted)
     done = Error(ErrorCode::kTooFewReplicas, "chunk " + to_string(part.id) + " cannot be copied for its writer");
   // A clone must stay on its source's disk. If only that disk is full, the trash must not be purged for it.
-  if (!done && unsharing->found_full) {
+  if (!done && unsharing->lacks_space) {
     done = is_too_full_to_clone(room_.servers, part.chunk, wanted)
                ? no_room_for_copies()
                : Error(ErrorCode::kNoSpace, "the disks with chunk " + to_string(part.id) + " are full");

@@ -51,5 +51,16 @@ TEST_F(UnsharingTest, WhereThoseThatHaveItHaveNoRoomAnotherServerGetsIt) {
   EXPECT_EQ(chunk_of(file_.inode), file_.chunk);
 }
 
+TEST_F(UnsharingTest, ATargetThatHasJustDiedIsNoLackOfSpace) {
+  servers_.add().space = {.total_bytes = kGiB, .free_bytes = kGiB, .stores = 1};  // so the fourth is chosen first
+  servers_.run_for(2s);
+  for (const uint64_t id : {file_.servers[0], file_.servers[1]})
+    servers_[id].refuses = ErrorCode::kNoSpace;
+  servers_[1 + 2 + 3 + 4 - file_.servers[0] - file_.servers[1] - file_.servers[2]].kill();
+  EXPECT_TRUE(open().failed_with(ErrorCode::kTooFewReplicas));
+  EXPECT_TRUE(open());
+  EXPECT_EQ(servers_[5].count("clone"), 1U);
+}
+
 }  // namespace
 }  // namespace cairn
