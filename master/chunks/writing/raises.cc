@@ -179,14 +179,25 @@ Task<Result<void>> Raises::abandon_decoding(ChunkId chunk, ChunkRecord record) {
 }
 
 // The writer continues with the remaining replicas if they are enough, and repair adds the others. Full servers are
-// replaced immediately.
+// replaced immediately. A new chunk keeps a copy outside drained servers, because these may already count as emptied.
 Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkRecord& record, size_t copies,
                                                      const std::vector<ServerId>& without,
                                                      const std::vector<ServerId>& full_ones, bool full) {
-  const size_t wanted = full ? record.goal.copies() : record.min_copies;
+  const auto is_drained = [this](const ReplicaRecord& replica) {
+    const LiveServer* live = room_.servers.find(replica.server);
+    return live != nullptr && live->draining;
+  };
+  const auto stays = [&](const ReplicaRecord& replica) {
+    return replica.state == ReplicaState::kCurrent && room_.servers.alive(replica.server) && !is_drained(replica) &&
+           !contains(without, replica.server) && !contains(full_ones, replica.server);
+  };
+  const bool is_left_to_drained = record.refs == 0 && std::ranges::none_of(record.replicas, stays) &&
+                                  !std::ranges::all_of(record.replicas, is_drained);
+  const size_t least = std::max<size_t>(record.min_copies, is_left_to_drained ? copies + 1 : 0);
+  const size_t wanted = full ? record.goal.copies() : least;
   if (copies >= wanted) return std::vector<ServerId>();
   ChooseRequest choose{.count = static_cast<uint32_t>(wanted - copies),
-                       .count_min = static_cast<uint32_t>(record.min_copies > copies ? record.min_copies - copies : 1),
+                       .count_min = static_cast<uint32_t>(least > copies ? least - copies : 1),
                        .excluded = without,
                        .label = record.goal.label()};
   for (const ReplicaRecord& replica : record.replicas)
@@ -204,7 +215,7 @@ Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkR
   // The write would fail, and most chunks stay short. A long one must not try nearly full servers forever. But the
   // bumps so far may have failed for other reasons, so a few servers that have not refused still get one attempt.
   const bool stuck = pace_.stuck(chunk);
-  if (!chosen && full && copies < record.min_copies && (!stuck || refusing.size() < kRefusingServersMax)) {
+  if (!chosen && full && copies < least && (!stuck || refusing.size() < kRefusingServersMax)) {
     ChooseRequest short_chunk = choose;
     short_chunk.room_bytes = kLeastRoomBytes;
     if (stuck) short_chunk.excluded.insert(short_chunk.excluded.end(), refusing.begin(), refusing.end());
@@ -216,11 +227,11 @@ Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkR
     const ReplicaState state = record.replica_on(server)->state;
     return state == ReplicaState::kBad || state == ReplicaState::kMissing;
   };
-  if (!chosen && copies < record.min_copies && std::erase_if(choose.members, is_broken) > 0)
+  if (!chosen && copies < least && std::erase_if(choose.members, is_broken) > 0)
     chosen = room_.servers.choose(choose, room_.core.world().random().next_u64());
   if (chosen) return chosen;
   // As for a new chunk: if only few servers have free space, there are only few copies.
-  if (copies >= record.min_copies) return std::vector<ServerId>();
+  if (copies >= least) return std::vector<ServerId>();
   if (cold && only_space_helps(chosen.error(), room_.servers, record)) return no_room_for_copies();
   if (full) return Error(ErrorCode::kNoSpace, "no other chunkserver has free space for chunk " + to_string(chunk));
   // Not kNoSpace, even if the others are full: servers that are down may return, and the writer still has its data.

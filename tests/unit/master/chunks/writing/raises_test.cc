@@ -93,6 +93,18 @@ TEST_F(RaisesTest, TheWriterOfALostChunkWaitsOnlyUntilItsFileIsDeleted) {
   EXPECT_EQ(servers_.client.ask(failed).code(), ErrorCode::kOldVersion);
 }
 
+TEST_F(RaisesTest, ANewChunkIsNotLeftToADrainedServer) {
+  const GrantChunksOp op{.goal = 2, .min_copies = 1, .placements = std::vector<std::vector<ServerId>>(1)};
+  const ChunkGrant grant = servers_.client.mutate(op).value().grants.front();
+  ASSERT_TRUE(
+      servers_.client.ask(CareForServerRequest{.server = grant.replicas[0].server, .care = ServerCare::kDrain}));
+  servers_[grant.replicas[1].server.value].kill();
+  const Result<OpenChunkReply> repaired = servers_.client.ask(
+      ReplicaFailedRequest{.chunk = grant.chunk, .version = grant.version, .failed = {grant.replicas[1].server}});
+  ASSERT_TRUE(repaired) << repaired.error().message();
+  EXPECT_EQ(repaired->grant.replicas.size(), 2U);
+}
+
 TEST_F(RaisesTest, WithTooFewServersNobodyWrites) {
   const SimServers::File file = servers_.write("f");
   for (uint64_t id = 1; id <= 4; ++id)
