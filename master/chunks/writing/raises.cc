@@ -28,6 +28,17 @@ constexpr Duration kRaiseHangs = std::chrono::milliseconds(1500);
 constexpr Duration kSlowRaiseHangs = std::chrono::milliseconds(200);  // for servers that were slow recently
 constexpr Duration kJoinerWaitMin = std::chrono::seconds(5);
 constexpr size_t kRefusingServersMax = 6;  // FullReplicas remembers so many attempts, even with the longest pauses
+
+// Whether a new chunk would lose its last copy outside drained servers. These may already count as emptied, because the
+// chunk had that copy (is_grant_on_drained).
+bool is_left_to_drained(const ServerTable& servers, const ChunkRecord& chunk, const std::vector<ServerId>& staying) {
+  const auto is_drained = [&servers](ServerId id) {
+    const LiveServer* live = servers.find(id);
+    return live != nullptr && live->draining;
+  };
+  return chunk.refs == 0 && std::ranges::all_of(staying, is_drained) &&
+         !std::ranges::all_of(chunk.replicas, is_drained, &ReplicaRecord::server);
+}
 }  // namespace
 
 Task<void> Raises::order_raise_one(ChunkId chunk, uint64_t from, uint64_t to, ServerId server,
@@ -179,21 +190,18 @@ Task<Result<void>> Raises::abandon_decoding(ChunkId chunk, ChunkRecord record) {
 }
 
 // The writer continues with the remaining replicas if they are enough, and repair adds the others. Full servers are
-// replaced immediately. A new chunk keeps a copy outside drained servers, because these may already count as emptied.
+// replaced immediately.
 Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkRecord& record, size_t copies,
                                                      const std::vector<ServerId>& without,
                                                      const std::vector<ServerId>& full_ones, bool full) {
-  const auto is_drained = [this](const ReplicaRecord& replica) {
-    const LiveServer* live = room_.servers.find(replica.server);
-    return live != nullptr && live->draining;
-  };
-  const auto stays = [&](const ReplicaRecord& replica) {
-    return replica.state == ReplicaState::kCurrent && room_.servers.alive(replica.server) && !is_drained(replica) &&
-           !contains(without, replica.server) && !contains(full_ones, replica.server);
-  };
-  const bool is_left_to_drained = record.refs == 0 && std::ranges::none_of(record.replicas, stays) &&
-                                  !std::ranges::all_of(record.replicas, is_drained);
-  const size_t least = std::max<size_t>(record.min_copies, is_left_to_drained ? copies + 1 : 0);
+  std::vector<ServerId> staying;
+  for (const ReplicaRecord& replica : record.replicas) {
+    const bool leaves = contains(without, replica.server) || contains(full_ones, replica.server);
+    if (!leaves && replica.state == ReplicaState::kCurrent && room_.servers.alive(replica.server))
+      staying.push_back(replica.server);
+  }
+  const size_t least =
+      std::max<size_t>(record.min_copies, is_left_to_drained(room_.servers, record, staying) ? copies + 1 : 0);
   const size_t wanted = full ? record.goal.copies() : least;
   if (copies >= wanted) return std::vector<ServerId>();
   ChooseRequest choose{.count = static_cast<uint32_t>(wanted - copies),
@@ -371,6 +379,8 @@ Task<Result<Raises::Raised>> Raises::finish_for_writer(ChunkId chunk, uint64_t v
     finish.replicas.push_back(answer.spec());
     raised.replicas.push_back(answer.server);
   }
+  if (is_left_to_drained(room_.servers, record, raised.replicas))
+    co_return Error(ErrorCode::kTooFewReplicas, "only drained chunkservers can take chunk " + to_string(chunk));
   Result<ReplyBody> finished = co_await room_.core.propose(std::move(finish), has_fences());
   if (!finished) co_return finished.error();
   pace_.finished(chunk, raised.sequence, room_.now());

@@ -105,6 +105,20 @@ TEST_F(RaisesTest, ANewChunkIsNotLeftToADrainedServer) {
   EXPECT_EQ(repaired->grant.replicas.size(), 2U);
 }
 
+TEST_F(RaisesTest, ANewChunkIsNotLeftToADrainedServerIfTheJoinerFails) {
+  const GrantChunksOp op{.goal = 2, .min_copies = 1, .placements = std::vector<std::vector<ServerId>>(1)};
+  const ChunkGrant grant = servers_.client.mutate(op).value().grants.front();
+  const ServerId drained = grant.replicas[0].server;
+  servers_[drained.value].hold(grant.chunk, grant.version, kMiB);
+  ASSERT_TRUE(servers_.client.ask(CareForServerRequest{.server = drained, .care = ServerCare::kDrain}));
+  for (uint64_t id = 1; id <= 4; ++id) {
+    if (id != drained.value) servers_[id].refuses = ErrorCode::kIo;
+  }
+  const ReplicaFailedRequest report{
+      .chunk = grant.chunk, .version = grant.version, .failed = {grant.replicas[1].server}};
+  EXPECT_TRUE(servers_.client.ask(report).failed_with(ErrorCode::kTooFewReplicas));
+}
+
 TEST_F(RaisesTest, WithTooFewServersNobodyWrites) {
   const SimServers::File file = servers_.write("f");
   for (uint64_t id = 1; id <= 4; ++id)
