@@ -30,6 +30,7 @@ cairn_library(client
     changes/change_reads.cc
     changes/close_reports.cc
     changes/origins.cc
+    data/chain_calls.cc
     data/chain_trial.cc
     data/chunk_writer.cc
     data/near_reads.cc

@@ -20,6 +20,7 @@
 #include "common/proto/messages.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
+#include "fs/client/data/chain_calls.h"
 #include "fs/client/data/chunk_master.h"
 #include "fs/client/data/retained_writes.h"
 #include "fs/client/data/server_pool.h"
@@ -100,37 +101,14 @@ class ChunkWriter {
 
  private:
   using Write = RetainedWrites::Write;
+  using Route = ChainCalls::Route;
+  using Message = ChainCalls::Message;
+  using Answers = ChainCalls::Answers;
   // The chunk and version that writes go to. Answers for another one are ignored.
   struct Chain {
     ChunkId chunk;
     uint64_t version = 0;
     bool operator==(const Chain&) const = default;
-  };
-  enum class Route : uint8_t {
-    kDirect,  // to each replica
-    kChain,
-    kTrial,  // to each replica, to compare their times (ChainTrial)
-  };
-  // One message: a single write of any kind, or several of data.
-  struct Message {
-    ChunkWriteRequest common;
-    std::vector<ChunkWriteManyRequest::Range> ranges;  // empty: a single write
-    Payload data;
-    bool with_others = false;
-    bool in_lane = false;                                // RpcClient::CallOptions::lane
-    std::shared_ptr<ChainTrial::Times> times = nullptr;  // for a trial; shared by the requests to all replicas
-  };
-  // The replicas' answers to one message or sync.
-  struct Answers {
-    std::vector<ReplicaAck> acks;
-    std::vector<ServerId> failed;
-    std::vector<ReplicaAck> behind;  // of replicas that lack earlier writes
-    std::optional<Error> last_error;
-
-    void add_failure(ServerId server, const Error& error) {
-      failed.push_back(server);
-      last_error = error;
-    }
   };
 
   Chain chain() const { return {.chunk = grant_.chunk, .version = grant_.version}; }
@@ -142,12 +120,7 @@ class ChunkWriter {
   Task<void> send_queued();
   Route route_for(uint64_t bytes) const;
   Task<void> attempt(RetainedWrites::Range writes, TransferWindow::Ticket ticket);
-  // Sends a message once. Servers that did not answer count as failed. A chain that hangs gives no answers at all.
-  Task<Answers> deliver(Message message, Route route);
   Task<Result<void>> wait_accepted_up_to(uint64_t sequence, TimePoint deadline);
-  // Whether to continue without this replica: it does not respond, or is slow, and enough others are not.
-  bool leaves_out(const ReplicaAddress& replica) const;
-  Task<void> ask_to_write(ReplicaAddress replica, Message message, Promise<ChunkWriteReply> done);
   ChunkWriteRequest request_for(uint64_t sequence, const Write& write) const;
   // Contains those writes that are still kept, which must be at least one.
   Message message_for(RetainedWrites::Range writes) const;
@@ -203,6 +176,7 @@ class ChunkWriter {
   std::optional<Error> broken_;
   Condition changed_;
   TaskGroup tasks_;
+  ChainCalls calls_{world_, servers_, grant_, tasks_};
 };
 
 // Thresholds of wait_for_room() for one chunk: messages of up to 1 MiB each, and the writes in them. The last write()
