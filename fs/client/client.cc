@@ -190,6 +190,10 @@ void Client::connect_parts() {
   });
   master.set_writes_back(
       [this] { return recalls.needs_time(servers.writes().arrived_bytes(), servers.waits_for_busy_server()); });
+  master.set_oldest_read([this](InodeId id) {
+    const Inode* inode = inodes.find(id);
+    return inode != nullptr && inode->file && !inode->file->reads.empty() ? inode->file->reads.front() : kNever;
+  });
   master.set_snapshot_reads([this] { return snapshot_reads.report(); });
   master.set_own_changes(&journal);
   master.set_origins([this](const MetaOp& op, RequestId request) { return origins.of(op, request); });

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <memory>
 #include <string>
 #include <utility>
@@ -79,6 +80,7 @@ struct LocalFile {
   bool here_only = false;      // created here, and no other mount has needed its exclusive lease since
   bool hold_reads = false;     // the kernel has dropped its pages, and the recall is about to be answered
   TimePoint openable_until{};  // held open until then after lookup_again(); 0: not held
+  std::list<TimePoint> reads;  // when each read began that is fetching its data, oldest first
   std::unique_ptr<FileWriter> writer;
   std::unique_ptr<FileReader> reader;
 };

@@ -1,4 +1,6 @@
 // The option `hard`: what ends a wait for servers, and what does not. `cairn_sim --kernel --hard` checks the waits.
+#include <array>
+
 #include "tests/sim/full_cluster_fixture.h"
 #include "tests/sim/two_kernels.h"
 
@@ -242,6 +244,28 @@ TEST_P(HardKernels, AReaderKeepsItsSessionWhileOnlyItsMountIsCutOffFromTheChunks
   simulator.unblock(cluster_->mount_node(0), cluster_->server(holder_));
   ASSERT_TRUE(simulator.run_until([&] { return *data && *cut; }, 60s));
   EXPECT_EQ(session, cluster_->file_system(0)->session());
+}
+
+// Each truncation waits for the other mount's recall, and each recall for a read. To the masters, that is a deadlock.
+TEST_P(HardKernels, TruncationsWaitWhileReadsDelayTheirRecalls) {
+  Simulator& simulator = cluster_->simulator();
+  const SimKernel::FilePtr grown = open(0, "/file", O_WRONLY);
+  ASSERT_EQ(0, run(0, kernel(0).ftruncate(grown, kMiB)));  // the second mount drops the page that it has written
+  ASSERT_EQ(0, run(0, kernel(0).close(grown)));
+  simulator.run_for(2s);
+  stop_holder();
+  const std::array files = {open(0, "/file", O_RDWR), open(1, "/file", O_RDWR)};
+  const std::array reads = {begin(0, kernel(0).read(files[0], 0, 4)), begin(1, kernel(1).read(files[1], 0, 4))};
+  simulator.run_for(100ms);
+  const std::array cuts = {begin(0, kernel(0).ftruncate(files[0], 3)), begin(1, kernel(1).ftruncate(files[1], 2))};
+  simulator.run_for(1min);
+  EXPECT_FALSE(*cuts[0] || *cuts[1] || *reads[0] || *reads[1]);
+  GetParam() ? cluster_->server(holder_).resume() : cluster_->start_server(holder_);
+  ASSERT_TRUE(simulator.run_until([&] { return *cuts[0] && *cuts[1] && *reads[0] && *reads[1]; }, 60s));
+  for (const size_t mount : {0, 1}) {
+    EXPECT_EQ(0, cuts.at(mount)->value());
+    EXPECT_EQ(0, reads.at(mount)->value().error);
+  }
 }
 
 TEST_P(HardKernels, AWriterKeepsItsSessionWhileARecallWaitsForItsChunk) {

@@ -299,6 +299,7 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
   Result<MutationReply> result(ErrorCode::kIo);
   bool unknown = false;  // an attempt without an answer may have made the change
   std::string obstacle;  // why the masters have put it off
+  TimePoint refused_at = kNever;
   for (;;) {
     request.first_unacknowledged =
         in_flight_.empty() ? request.sequence : std::min(*in_flight_.begin(), request.sequence);
@@ -312,9 +313,12 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
     Error error = reply.error();
     if (error.code == ErrorCode::kOverload) obstacle = error.context;
     if (error.code == ErrorCode::kTimeout && !obstacle.empty()) error.context = obstacle;
-    // The masters refuse a blocked truncation before they look for the reply to an earlier attempt.
-    if (unknown && error.code == ErrorCode::kBusy && std::holds_alternative<SetAttributesOp>(request.op))
-      error.code = ErrorCode::kIo;
+    if (const auto* set = std::get_if<SetAttributesOp>(&request.op); set && error.code == ErrorCode::kBusy) {
+      refused_at = std::min(refused_at, world_.clock().now());
+      if (session_ == request.session && outwaits_read(set->inode, refused_at)) continue;
+      // The masters refuse a blocked truncation before they look for the reply to an earlier attempt.
+      if (unknown) error.code = ErrorCode::kIo;
+    }
     unknown = unknown || error.code != ErrorCode::kSessionEnded;
     // A change belongs to its session. In another one, it would be a different change, and could be made twice.
     bool again = co_await may_retry(error, deadline, request.session);
@@ -335,6 +339,12 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
   sent.unlink();
   sent.record.erase();
   co_return result;
+}
+
+// The kernel keeps a page locked during its READ, so the recall waits for that read anyway, perhaps through an outage.
+// Later reads do not count: an endless series of them would hide a real deadlock.
+bool MasterLink::outwaits_read(InodeId file, TimePoint refused_at) const {
+  return patience_.is_hard() && !closing_ && oldest_read_ && oldest_read_(file) <= refused_at;
 }
 
 Task<bool> MasterLink::may_retry(Error error, TimePoint deadline, SessionId used) {

@@ -194,6 +194,8 @@ class MasterLink final : public ChunkMaster {
   }
   // `source` is asked once per renewal (RenewSessionRequest::writes_back).
   void set_writes_back(std::function<bool()> source) { writes_back_ = std::move(source); }
+  // `source` tells when the oldest unfinished read of a file began; kNever: there is none.
+  void set_oldest_read(std::function<TimePoint(InodeId)> source) { oldest_read_ = std::move(source); }
   void set_snapshot_reads(std::function<std::vector<SnapshotRead>()> source) { snapshot_reads_ = std::move(source); }
   // The next renewal does not wait for its period.
   void renew_soon();
@@ -246,6 +248,8 @@ class MasterLink final : public ChunkMaster {
   // Waits while a session that has ended is being replaced. kUnavailable at the deadline; other errors: see
   // `shut_out_`.
   Task<Result<void>> wait_replaced(TimePoint deadline);
+  // Whether to send a truncation again that the masters have refused since `refused_at`, because it blocks a recall.
+  bool outwaits_read(InodeId file, TimePoint refused_at) const;
   // Call after a failed attempt. False: give up.
   Task<bool> may_retry(Error error, TimePoint deadline, SessionId used);
   template <class Reply>
@@ -291,6 +295,7 @@ class MasterLink final : public ChunkMaster {
   std::function<std::vector<HeldLease>()> leases_;
   std::function<void(uint64_t)> leases_told_;
   std::function<bool()> writes_back_;
+  std::function<TimePoint(InodeId)> oldest_read_;
   std::function<Origin(const MetaOp&, RequestId)> origins_;
   std::function<std::vector<SnapshotRead>()> snapshot_reads_;
   std::function<Task<bool>()> before_resuming_;

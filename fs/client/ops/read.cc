@@ -56,7 +56,9 @@ Task<Result<Payload>> read(Client& client, HandleId id, uint64_t offset, uint32_
   if (!no_atime) client.view.note_read(seen, false);
   if (offset >= seen.size) co_return Payload{};
   uint32_t within = static_cast<uint32_t>(std::min<uint64_t>(size, seen.size - offset));
+  const auto entry = inode.file->reads.insert(inode.file->reads.end(), client.world.clock().now());
   Result<Payload> data = co_await client.files.reader(inode).read(offset, within, seen.size, request);
+  inode.file->reads.erase(entry);
   // Without a lease, no recall would invalidate the kernel's pages.
   if (!covered(client, inode)) client.view.forget_pages(inode.id());
   // If read-ahead fails, the kernel asks for single pages.
