@@ -191,15 +191,11 @@ Task<Result<void>> Raises::abandon_decoding(ChunkId chunk, ChunkRecord record) {
 
 // The writer continues with the remaining replicas if they are enough, and repair adds the others. Full servers are
 // replaced immediately.
-Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkRecord& record, size_t copies,
+Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkRecord& record,
+                                                     const std::vector<ServerId>& staying,
                                                      const std::vector<ServerId>& without,
                                                      const std::vector<ServerId>& full_ones, bool full) {
-  std::vector<ServerId> staying;
-  for (const ReplicaRecord& replica : record.replicas) {
-    const bool leaves = contains(without, replica.server) || contains(full_ones, replica.server);
-    if (!leaves && replica.state == ReplicaState::kCurrent && room_.servers.alive(replica.server))
-      staying.push_back(replica.server);
-  }
+  const size_t copies = staying.size();
   const size_t least =
       std::max<size_t>(record.min_copies, is_left_to_drained(room_.servers, record, staying) ? copies + 1 : 0);
   const size_t wanted = full ? record.goal.copies() : least;
@@ -273,7 +269,7 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " answers");
   const std::vector<ServerId> wanted_joiners = joiners;
   if (session && joiners.empty()) {
-    Result<std::vector<ServerId>> chosen = choose_joiners(chunk, record, copies, without, full_ones, full);
+    Result<std::vector<ServerId>> chosen = choose_joiners(chunk, record, begin.survivors, without, full_ones, full);
     if (!chosen) co_return chosen.error();
     joiners = std::move(*chosen);
   }

@@ -77,9 +77,10 @@ class Raises {
   // lost.
   bool has_fences() const { return room_.core.machine().counters().trees.last_lock_ms != 0; }
   struct Round;  // orders to several servers in parallel, and their answers
-  // The servers that get new copies for a writer; none if the `copies` that stay are enough. `full_ones`: replicas that
-  // leave for lack of space. `without` and `full` as for raise().
-  Result<std::vector<ServerId>> choose_joiners(ChunkId chunk, const ChunkRecord& record, size_t copies,
+  // The servers that get new copies for a writer; none if those `staying` are enough. `full_ones`: replicas that leave
+  // for lack of space. `without` and `full` as for raise().
+  Result<std::vector<ServerId>> choose_joiners(ChunkId chunk, const ChunkRecord& record,
+                                               const std::vector<ServerId>& staying,
                                                const std::vector<ServerId>& without,
                                                const std::vector<ServerId>& full_ones, bool full);
   // `enough`: this many answers suffice if the other servers hang; 0: wait for all.
