@@ -143,13 +143,15 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
 
 // The chunks that are moving from a server that stays to the asked one, as they will be recorded. A move can end after
 // the stop. The arriving copy comes first, so that the chunk counts for its server.
-std::vector<ChunkEntry> arriving_on(const CheckStopRequest& asked, const Machine& machine,
-                                    const std::map<ChunkId, RunningMove>& moving) {
+Result<std::vector<ChunkEntry>> arriving_on(const CheckStopRequest& asked, const Machine& machine,
+                                            const std::map<ChunkId, RunningMove>& moving) {
   std::vector<ChunkEntry> entries;
   for (const auto& [id, move] : moving) {
     if (move.to != asked.server || contains(asked.servers, move.from)) continue;
     Result<ChunkRecord> chunk = machine.chunk_uncached(id);
-    if (!chunk || chunk->replica_on(move.to)) continue;
+    if (chunk.failed_with(ErrorCode::kNotFound)) continue;
+    if (!chunk) return chunk.error();
+    if (chunk->replica_on(move.to)) continue;
     const auto leaving = std::ranges::find(chunk->replicas, move.from, &ReplicaRecord::server);
     if (leaving == chunk->replicas.end() || leaving->state != ReplicaState::kCurrent) continue;
     leaving->server = move.to;
@@ -214,13 +216,14 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
     auto ask = [servers, request, reply, inodes_matter, takers_max,
                 moving = room.moving](Machine& machine) mutable -> Result<CheckStopReply> {
       if (reply.next.value < kInodePages) {
-        const std::vector<ChunkEntry> arriving = arriving_on(request, machine, moving);
+        const Result<std::vector<ChunkEntry>> arriving = arriving_on(request, machine, moving);
+        if (!arriving) return arriving.error();
         Result<std::vector<ChunkEntry>> entries = machine.chunks_on(request.server, reply.next, kListedAtOnce);
         if (!entries) return entries.error();
         reply.last = entries->size() < kListedAtOnce;
         const ChunkId after = reply.next;
         if (!entries->empty()) reply.next = entries->back().id;
-        std::ranges::copy_if(arriving, std::back_inserter(*entries), [&](const ChunkEntry& entry) {
+        std::ranges::copy_if(*arriving, std::back_inserter(*entries), [&](const ChunkEntry& entry) {
           return entry.id > after && (reply.last || entry.id <= reply.next);
         });
         const Writability left = can_write(servers.after, whole_chunk(1));
