@@ -1,6 +1,7 @@
 // Which chunkservers may stop without making files unavailable.
 #include <gtest/gtest.h>
 
+#include "master/chunks/chunk_room.h"
 #include "tests/unit/master/chunks/sim_server.h"
 
 namespace cairn {
@@ -111,6 +112,24 @@ TEST_F(CheckStopTest, AnOnlyCopyThatIsArrivingKeepsItsTargetRunning) {
   ASSERT_EQ(servers_.record(file.chunk).replicas.front().server, ServerId{file.servers[0]});
   EXPECT_EQ(check(others).unreadable, 1U);
   EXPECT_EQ(check({1, 2, 3, 4}).unreadable, 1U) << "the chunk must count once";
+}
+
+// The target has more than a page of chunks. One arriving chunk belongs to the first page, and one to the last.
+TEST_F(CheckStopTest, ArrivingCopiesCountOnceAcrossPages) {
+  const uint64_t source = servers_.write("first", true, 1).servers[0];
+  for (uint32_t granted = 0; granted < kListedAtOnce; granted += 64)
+    ASSERT_TRUE(servers_.client.mutate(GrantChunksOp{.goal = 4, .placements = std::vector<std::vector<ServerId>>(64)}));
+  for (int i = 0; servers_.write("last" + std::to_string(i), true, 1).servers[0] != source; ++i) {
+  }
+  std::vector<uint64_t> others;
+  for (uint64_t id = 1; id <= 4; ++id) {
+    servers_[id].copy_delay = 8s;
+    if (id != source) others.push_back(id);
+  }
+  const uint64_t before = check(others).unreadable;
+  ASSERT_TRUE(servers_.client.ask(CareForServerRequest{.server = ServerId{source}, .care = ServerCare::kDrain}));
+  servers_.run_for(4s);
+  EXPECT_EQ(check(others).unreadable, before + 2);
 }
 
 TEST_F(CheckStopTest, ADamagedCopyIsNeededIfNoneIsIntact) {
