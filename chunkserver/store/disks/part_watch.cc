@@ -11,12 +11,10 @@ namespace {
 
 constexpr size_t kPartsInPage = 500;
 constexpr Duration kRestAfterPage = std::chrono::milliseconds(50);  // at most 10,000 records per second
-// The pause between two listings is a multiple of the last one's duration, within these limits.
-constexpr int kListingPauseFactor = 9;
+// The pause between two listings, and its limits. It does not follow the last one's duration: a disk may have hung.
+constexpr Duration kListingPausePerPart = std::chrono::milliseconds(2);
 constexpr Duration kListingPauseMin = std::chrono::seconds(10);
 constexpr Duration kListingPauseMax = std::chrono::hours(1);
-// The most that counts for one part. A listing beside a hanging disk takes long, but the next one may be quick.
-constexpr Duration kTimeOfPartMax = std::chrono::milliseconds(20);
 constexpr uint64_t kNotCounted = UINT64_MAX;
 
 }  // namespace
@@ -62,14 +60,12 @@ void PartWatch::try_again() {
 
 Task<void> PartWatch::run() {
   for (uint64_t left_before = 0;;) {
-    const TimePoint began = clock_.now();
     suspected_since_listing_began_ = false;
     int64_t listed = 0;
     const uint64_t left = co_await separate_all(&listed);
     // A part that has arrived meanwhile may have a lower id than the listing had reached.
     apart_ = left == 0 && !suspected_since_listing_began_;
-    const Duration took = std::min<Duration>(clock_.now() - began, listed * kTimeOfPartMax);
-    const Duration pause = apart_ ? Duration::zero() : took * kListingPauseFactor;
+    const Duration pause = apart_ ? Duration::zero() : listed * kListingPausePerPart;
     while (apart_ && !tasks_.stop_requested())
       co_await suspected_.wait();
     if (std::exchange(left_before, left) != left) while_stuck_.reset();
