@@ -471,11 +471,12 @@ TEST_F(Trees, ADeadMountsPartOfAQuotaCoversItsUnreportedData) {
   const auto grow_to = [&](size_t bytes) {
     return on<void>(2, [&](FS& fs) { return fs.write(waiting, 0, Buffer::copy_of(std::string(bytes, 'x'))); });
   };
-  // The session ends after about 10 s. Stopped chunkservers delay the recovery, so the writer asks before its end.
+  // The session lapses after about 10 s, and its escrow counts from 10 s later. Stopped chunkservers delay the recovery
+  // beyond that.
   simulator().run_for(7s);
   for (size_t i = 0; i < cluster_->servers(); ++i) {
     cluster_->server(i).pause();
-    simulator().after(5s, [this, i] { cluster_->server(i).resume(); });
+    simulator().after(18s, [this, i] { cluster_->server(i).resume(); });
   }
   EXPECT_TRUE(grow_to(901).failed_with(ErrorCode::kQuota));
   EXPECT_TRUE(grow_to(900));
