@@ -107,7 +107,7 @@ cairn_system_test(outage_long_test outage_test.py LABELS long ARGS --long)
 # all data.
 cairn_system_test(apps_test apps_test.py LABELS ci)
 # Several mounts on Debian 12's own kernel, in a virtual machine.
-cairn_system_test(old_kernel_test old_kernel_test.py LABELS long NEEDS linux_rules_test)
+cairn_system_test(old_kernel_test old_kernel_test.py LABELS long NEEDS linux_rules_test faulty_process)
 # The recipe for LUKS, and a boot with disks that are unlocked late, in a virtual machine.
 cairn_system_test(encrypted_disks_test encrypted_disks_test.py LABELS long READS deploy docs/encrypted-disks.md)
 # What older kernels lack is hidden from the programs.

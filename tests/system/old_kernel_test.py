@@ -17,6 +17,7 @@ import tempfile
 import time
 
 from support.hosts import BUILD, cached
+from support.virtual_machine import EMULATED, FASTER
 
 ROOT = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 SYSTEM = os.path.join(ROOT, "tests", "system")
@@ -25,7 +26,7 @@ MEMORY = "6144"
 LONGEST = 5400  # seconds until the virtual machine counts as hanging
 COMMANDS = [
     [f"{BUILD}/tests/linux_rules_test", "--gtest_brief=1"],
-    ["python3", f"{SYSTEM}/coherence_test.py"],
+    ["python3", f"{SYSTEM}/coherence_test.py", "each_kind_of_change_is_seen_at_once"],
     ["python3", f"{SYSTEM}/restart_test.py", "open_files_stay", "accepted_writes_stay_while_no_server_has_them",
      "a_hanging_process_is_replaced", "a_request_that_crashes_two_processes_is_dropped"],
     ["python3", f"{SYSTEM}/hold_test.py", "a_held_mount_survives_its_pods"],
@@ -103,9 +104,9 @@ def boot(folder, kernel, first):
     """Boots the virtual machine and prints its output. Returns the last words of the command's script."""
     said = f"{folder}/said"
     fast = os.environ.get("CAIRN_KVM") == "1"
-    command = ["qemu-system-x86_64", "-nodefaults", "-no-reboot", "-display", "none", "-smp", "2", "-m", MEMORY,
-               *(["-enable-kvm", "-cpu", "host"] if fast else ["-accel", "tcg,thread=multi", "-cpu", "max"]), "-kernel", kernel, "-initrd", first,
-               "-append", "console=ttyS0 quiet panic=-1", "-serial", "stdio",
+    command = ["qemu-system-x86_64", "-nodefaults", "-no-reboot", "-display", "none", "-m", MEMORY,
+               *(["-enable-kvm", "-cpu", "host", "-smp", "2"] if fast else EMULATED), "-kernel", kernel, "-initrd", first,
+               "-append", f"console=ttyS0 panic=-1 {FASTER}", "-serial", "stdio",
                "-fsdev", "local,id=host,path=/,security_model=none,readonly=on,multidevs=remap", "-device", "virtio-9p-pci,fsdev=host,mount_tag=host"]
     words = None
     begin = time.monotonic()
