@@ -260,6 +260,9 @@ Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request,
     if (!slot) co_return slot.error();
     footprints_.add(request.session, request.inode, HoldKind::kExclusive);
     unheld_.taken(request.inode);
+  } else if (request.renew) {
+    // Do not wait for a reader's recall: it may be queued behind an earlier leader's, which needs the pages.
+    lease = leases_.exclusive_of(request.session, request.inode);
   } else {
     lease = co_await acquire(request.session, request.inode, deadline);
   }

@@ -234,6 +234,16 @@ TEST_F(RecallsTest, ARecalledHolderHasThePageSlot) {
   EXPECT_TRUE(master_.done(slot, milliseconds(200)));
 }
 
+// Anna answers only after an earlier leader's recall, which waits for her pages. Found by seed 921000234 with kernels.
+TEST_F(RecallsTest, AHolderMayWritePagesWhileAReaderWaits) {
+  const InodeId file = anna_.make("f");
+  const auto reader = bert_.begin(GetAttributesRequest{.inode = file});
+  EXPECT_FALSE(master_.done(reader, milliseconds(200)));
+  const auto slot = anna_.begin(WriteLeaseRequest{.inode = file, .renew = true});
+  ASSERT_TRUE(master_.done(slot, milliseconds(200)));
+  EXPECT_FALSE(given((*slot)->value().lease));
+}
+
 TEST_F(RecallsTest, ACommitWithoutTheLeaseIsSeenByOthersWhenItIsAnswered) {
   InodeId file = anna_.make("f");
   ASSERT_TRUE(anna_.ask(ReleaseWriteLeaseRequest{.inode = file}));
