@@ -41,6 +41,8 @@ class SimServer {
     id_ = id;
     chunks.clear();
   }
+  // Call it between kill() and start().
+  void set_domain(std::string domain) { domain_ = std::move(domain); }
   void kill() { node_.crash(Crash::kProcess); }
   // Returns the orders since the last call, for example "copy 5 from 1".
   std::vector<std::string> take_orders() { return std::exchange(orders_, {}); }
@@ -218,7 +220,7 @@ class SimServer {
 
   uint64_t id_;
   const std::string host_ = "server-" + std::to_string(id_);
-  const std::string domain_;
+  std::string domain_;
   SimNode& node_;
   std::vector<std::string> orders_;
 };

@@ -198,7 +198,7 @@ TEST_F(FreezeTest, ADirectoryEntersTheSnapshotOnlyWithItsWriterFrozen) {
   hold(bert_, make(make(out_, "d", FileType::kDirectory), "f"));
   const RenameOp inwards{.parent = out_, .name = "d", .new_parent = in_, .new_name = "d"};
   int included = 0, left_out = 0;
-  for (Duration delay = -3ms; delay < 3ms; delay += 100us) {
+  for (Duration delay = -2ms; delay < 1ms; delay += 20us) {
     for (SimClient* client : {&admin_, &anna_, &bert_})
       ASSERT_TRUE(client->ask(RenewSessionRequest{.known_term = client->term()}));
     const Mutation made = snapshot(in_);

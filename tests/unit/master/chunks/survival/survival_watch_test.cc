@@ -77,6 +77,19 @@ TEST_F(SurvivalWatchTest, ARebootedServerCountsWhenTheOthersWereHeardAgain) {
   EXPECT_EQ(survival().losses.machines, 2);
 }
 
+TEST_F(SurvivalWatchTest, ServersThatMoveIntoOneDomainAreCountedAgain) {
+  servers_.write("f");
+  EXPECT_TRUE(survival().known);
+  for (const uint64_t id : {1, 2}) {
+    servers_[id].kill();
+    servers_[id].set_domain("rack");
+    servers_[id].start(servers_.master);
+  }
+  servers_.run_for(10s);
+  ASSERT_EQ(survival().losses.domains.size(), 1U);
+  EXPECT_EQ(survival().losses.domains.front().count, 1);
+}
+
 TEST_F(SurvivalWatchTest, ANewLeaderSaysThatItDoesNotKnow) {
   servers_.write("f");
   servers_[1].kill();
