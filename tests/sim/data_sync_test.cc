@@ -160,8 +160,8 @@ Task<Result<void>> truncate_to(FS* fs, InodeId inode, uint64_t size) {
   co_return done ? Result<void>() : done.error();
 }
 
-// Only the pages of a mapping can be written while a truncation waits for the master. Their sync goes first.
-TEST(DataSync, ASyncBesideATruncationCommitsNoLaterChunkOrSize) {
+// Only the pages of a mapping can be written while a truncation waits for the master.
+TEST(DataSync, CommitsNoChunkOrSizeFromAfterATruncationDuringTheSync) {
   SimCluster cluster(6, {});
   ASSERT_TRUE(cluster.start());
   auto made = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_log(fs); });
@@ -187,7 +187,7 @@ TEST(DataSync, ASyncBesideATruncationCommitsNoLaterChunkOrSize) {
   cluster.simulator().run_for(50ms);
   ASSERT_FALSE(synced->has_value());
   cluster.simulator().unblock_all();
-  ASSERT_TRUE(ends([&](FS& fs) { return fs.write(log.handle, 0, new_data); }, 3s));
+  ASSERT_TRUE(ends([&](FS& fs) { return fs.write(log.handle, 0, new_data); }, 800ms));
 
   const auto is_too_long = [&] {
     const auto layout = cluster.master_server()->machine().layout(log.inode, 0, 1, ReadMode::kMayBlock);

@@ -129,11 +129,11 @@ Task<Result<void>> report_sizes(Client& client, const MetaOp& op, InodeId linked
   co_return Result<void>();
 }
 
-// Likewise for a file that gets another owner. With a new size or mtime, the caller has reported the size already.
+// Likewise for a file that gets another owner. With a new mtime, the caller has reported the size already.
 bool needs_size_for_owner(Client& client, const MetaOp& op) {
   const auto* set = std::get_if<SetAttributesOp>(&op);
   const Inode* file = set != nullptr ? client.inodes.find(set->inode) : nullptr;
-  if (file == nullptr || !client.escrow.rules().owner_limits || set->size || set->mtime || set->mtime_now) return false;
+  if (file == nullptr || !client.escrow.rules().owner_limits || set->mtime || set->mtime_now) return false;
   return (set->uid && set->uid != file->attributes.uid) || (set->gid && set->gid != file->attributes.gid);
 }
 

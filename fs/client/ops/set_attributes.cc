@@ -98,9 +98,6 @@ Task<Result<AttributesView>> set_size(Client& client, Inode& inode, FileSystem::
   if (*extended) co_return AttributesView{.attributes = client.view.seen(inode.attributes)};
   const Result<Semaphore::Permit> no_writes = co_await finish_writes(client, inode);
   if (!no_writes) co_return no_writes.error();
-  // During an open with O_TRUNC, the kernel still writes pages back. Their commit would undo the truncation.
-  Semaphore::Permit no_commits;
-  if (inode.writer()) no_commits = co_await inode.writer()->pause_commits();
   if (const Result<void> locked = check_locks(); !locked) co_return locked.error();  // lost during the waits
   const Attributes before = inode.attributes;
   const Result<MutationReply> reply = co_await change(client, inode, changes, only_in);

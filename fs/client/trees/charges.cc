@@ -20,7 +20,7 @@ Task<void> sync_if_uncommitted(Inode* inode) {
 // These operations may pause the file's commits. A closed gate waits for commits, so they must not wait for the gate.
 bool pauses_commits(const MetaOp& op) {
   const auto* set = std::get_if<SetAttributesOp>(&op);
-  return set != nullptr ? set->size || set->mtime || set->mtime_now : std::holds_alternative<CloneRangeOp>(op);
+  return set != nullptr ? set->mtime || set->mtime_now : std::holds_alternative<CloneRangeOp>(op);
 }
 }  // namespace
 

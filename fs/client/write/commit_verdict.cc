@@ -6,10 +6,11 @@ bool are_chunks_taken(const CommitFacts& facts) {
   if (facts.has_write_error) return false;  // the chunks may have been lost with the session
   // Under the lease, no other mount can have caused the version bump.
   if (facts.error == ErrorCode::kOldVersion) return !facts.had_lease;
+  // The masters refuse a chunk past the end of the file.
+  if (facts.error == ErrorCode::kInvalid) return facts.is_cut_answered || facts.only_seals;
   // The mount has lost the right to write after its last commit. The masters seal such chunks later.
   if (facts.error == ErrorCode::kAccess || facts.error == ErrorCode::kReadOnly) return facts.only_seals;
-  // kInvalid: the masters refuse a chunk past the end of the file.
-  return facts.error == ErrorCode::kStale || facts.error == ErrorCode::kInvalid;
+  return facts.error == ErrorCode::kStale;
 }
 
 CommitVerdict judge_commit(const CommitFacts& facts) {

@@ -15,6 +15,7 @@ struct CommitFacts {
   std::optional<ErrorCode> error = {};  // from the chunkservers or the masters
   bool had_lease = false;               // when the commit began
   bool only_seals = false;              // the masters already know everything else in the commit
+  bool is_cut_answered = false;         // only for kInvalid: no truncation by this mount is in flight any more
   bool has_write_error = false;         // the file's handles have got an error since the sync began
   bool has_fewer_chunks = false;        // fewer chunks are open than when the commit began
 };

@@ -12,6 +12,7 @@ namespace cairn {
 
 namespace {
 constexpr Duration kTimesWait = std::chrono::seconds(3);  // for a master, in a commit for which no caller waits
+constexpr Duration kAnswerPause = std::chrono::milliseconds(1);
 constexpr size_t kChunksSyncedAtOnce = 64;  // each has a request to each of its replicas in flight
 }  // namespace
 
@@ -203,6 +204,8 @@ Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint
     Versions versions;
     if (done && (seal || needed)) done = co_await commit(kind, written, seal, commit_until, &versions);
     if (!done) facts.error = done.error().code;
+    // An open with O_TRUNC may have removed the chunks, and not been answered yet.
+    if (facts.error == ErrorCode::kInvalid) facts.is_cut_answered = co_await cut_answered(until);
     facts.has_write_error = errors_.any_since(written.began);
     if (are_chunks_taken(facts)) facts.has_fewer_chunks = chunks_.retire_committed() || chunks_.size() < open;
     switch (judge_commit(facts)) {
@@ -221,6 +224,16 @@ Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint
       co_return Error(ErrorCode::kIo, "the masters did not name the new version of a chunk in time");
     if (!is_bumped) co_return done;
   }
+}
+
+// Programs truncate files while others write them (O_TRUNC). If the master has truncated the file before this commit
+// arrived, its answer drops the data past the new end, and the rest can then be committed.
+Task<bool> Committer::cut_answered(TimePoint until) {
+  while (inode_.changing > 0 && !shared_.patience.is_over(until)) {
+    Result<void> slept = co_await tasks_.sleep_for(kAnswerPause);
+    if (!slept) co_return false;
+  }
+  co_return inode_.changing == 0;
 }
 
 // The master may have bumped the version of a chunk before the commit arrived, for example for a replica that has

@@ -91,6 +91,8 @@ class Committer {
   Task<Result<MutationReply>> send(Kind kind, CommitOp op, TimePoint until);
   std::vector<CommitOp::Chunk> chunks_to_commit(const Written& written, bool seal) const;
   void committed(const CommitOp& op, const MutationReply& reply);
+  // Waits for the answer to a truncation in flight. False: none came in time.
+  Task<bool> cut_answered(TimePoint until);
   // True if the master has bumped a version in `refused`, so that the commit can be repeated.
   Task<bool> ask_versions(Versions refused, WriteErrors::Moment began, TimePoint until);
   // The result of a sync whose session has ended: an error only if the handles got one since it began.

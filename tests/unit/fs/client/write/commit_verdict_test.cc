@@ -27,13 +27,14 @@ TEST(CommitVerdict, ARefusedCommitSucceedsOnlyIfItHadNothingToReport) {
       {{.error = kOldVersion, .has_fewer_chunks = true}, true, kRepeat},
       {{.error = kOldVersion, .had_lease = true, .only_seals = true}, false, kAskVersions},
       // A chunk is past the end of the file.
+      {{.error = kInvalid, .has_fewer_chunks = true}, false, kFail},
       {{.error = kInvalid, .only_seals = true}, true, kSucceed},
-      {{.error = kInvalid}, true, kFail},
-      {{.error = kInvalid, .has_fewer_chunks = true}, true, kRepeat},
+      {{.error = kInvalid, .is_cut_answered = true}, true, kFail},
+      {{.error = kInvalid, .is_cut_answered = true, .has_fewer_chunks = true}, true, kRepeat},
       // Data was lost during the sync.
       {{.error = kStale, .only_seals = true, .has_write_error = true}, false, kFail},
       {{.error = kStale, .has_write_error = true, .has_fewer_chunks = true}, false, kFail},
-      {{.error = kInvalid, .has_write_error = true}, false, kFail},
+      {{.error = kInvalid, .is_cut_answered = true, .has_write_error = true}, false, kFail},
       {{.error = kOldVersion, .only_seals = true, .has_write_error = true}, false, kAskVersions},
   };
   for (const auto& row : rows) {
