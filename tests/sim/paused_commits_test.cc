@@ -1,4 +1,5 @@
-// A clone and a new mtime pause a file's commits. Recalls of the file must still end, and report all changes.
+// A clone and a new mtime pause a file's commits. Recalls of the file must still end, and report all changes. A
+// truncation pauses nothing, and commits must not undo it.
 #include <array>
 #include <gtest/gtest.h>
 #include <memory>
@@ -68,6 +69,52 @@ TEST(PausedCommits, TwoMountsThatCloneEachOthersMappedFilesKeepTheirSessions) {
 
 TEST(PausedCommits, TwoMountsThatCloneEachOthersLeasedFilesKeepTheirSessions) {
   clone_each_others_files(false);
+}
+
+// As the kernel does for `msync`.
+Task<void> keep_syncing_pages(World& world, FS& fs, OpenFile file) {
+  for (;;) {
+    (void)co_await fs.write_pages(file.handle, 0, Buffer::copy_of("page"));
+    (void)co_await fs.fsync(file.handle, false);
+    co_await pause_briefly(world);
+  }
+}
+
+Task<void> keep_asking_for_size(World& world, FS& fs, InodeId file) {
+  for (;;) {
+    (void)co_await fs.get_attributes(file);
+    co_await sleep_on(world, 100us);
+  }
+}
+
+// Returns the size after the truncation and a sync.
+Task<Result<uint64_t>> fill_and_open_to_truncate(World& world, FS& fs, OpenFile file) {
+  Result<void> done = co_await fs.write(file.handle, 0, Buffer::copy_of("data"));
+  if (!done) co_return done.error();
+  co_await pause_briefly(world);
+  const Result<FS::Opened> opened = co_await fs.open(file.inode, {.write = true, .truncate = true});
+  if (!opened) co_return opened.error();
+  done = co_await fs.fsync(file.handle, false);
+  if (!done) co_return done.error();
+  const Result<AttributesView> seen = co_await fs.get_attributes(file.inode);
+  if (!seen) co_return seen.error();
+  co_return seen->attributes.size;
+}
+
+TEST(PausedCommits, PagesThatAreWrittenDuringAnOpenWithTruncationDoNotExtendTheFile) {
+  SimCluster cluster(1, {});
+  ASSERT_TRUE(cluster.start());
+  const auto made = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "file"); });
+  ASSERT_DONE(made);
+  SimNode& node = cluster.mount_node(0);
+  node.spawn(keep_syncing_pages(node, *cluster.file_system(0), **made));
+  node.spawn(keep_asking_for_size(node, *cluster.file_system(0), (*made)->inode));
+  for (int i = 0; i < 1000; ++i) {
+    const auto size =
+        cluster.run<Result<uint64_t>>(0, [&](FS& fs) { return fill_and_open_to_truncate(node, fs, **made); });
+    ASSERT_DONE(size);
+    ASSERT_EQ(**size, 0U) << i;
+  }
 }
 
 Task<Result<void>> write_without_commit(FS& fs, FS::HandleId file) {

@@ -100,7 +100,10 @@ Task<Result<AttributesView>> set_size(Client& client, Inode& inode, FileSystem::
   if (!no_writes) co_return no_writes.error();
   if (const Result<void> locked = check_locks(); !locked) co_return locked.error();  // lost during the waits
   const Attributes before = inode.attributes;
+  // During an open with O_TRUNC, the kernel still writes pages back. Their commit must not restore the old size.
+  if (inode.writer()) inode.writer()->set_truncating(true);
   const Result<MutationReply> reply = co_await change(client, inode, changes, only_in);
+  if (inode.writer()) inode.writer()->set_truncating(false);
   if (reply.failed_with(ErrorCode::kIo)) (void)report_locks();  // this error reports them
   co_return learn_size(client, inode, before, size, reply);
 }

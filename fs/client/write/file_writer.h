@@ -142,6 +142,7 @@ class FileWriter {
 
   // ---- changes of the file by other mounts or the masters (OutsideChanges)
   void moved_elsewhere() { changes_.moved_elsewhere(); }
+  void set_truncating(bool is_in_flight) { pending_.set_truncating(is_in_flight); }
   void truncated(const Attributes& attributes);
   void replaced(const Attributes& attributes, uint64_t first, uint64_t end);
   // A change of the size got no answer, and may have been made or not. The next ExclusiveLease::take() asks the

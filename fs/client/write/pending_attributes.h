@@ -68,7 +68,9 @@ class PendingAttributes {
   }
   void sync_begins() { truncated_to_ = UINT64_MAX; }
   // The size that a commit of `state` may report. Data past a truncation since the sync began is not on disk yet.
-  uint64_t size_to_commit(const State& state) const { return std::min({state.size, size_, truncated_to_}); }
+  uint64_t size_to_commit(const State& state) const {
+    return std::min({state.size, is_truncating_ ? known_.size : size_, truncated_to_});
+  }
   void commit_begins() { ahead_ = false; }  // whatever its result is
   // The masters have accepted `op`, which may be only a part of the commit.
   void accepted(const CommitOp& op, const Attributes& answer);
@@ -91,6 +93,9 @@ class PendingAttributes {
   // Whether another mount has changed the content that this state is based on.
   bool outdated() const { return !dirty_ && known_.data_change != content_; }
   void follow();  // takes size() and content() from the masters' attributes
+  // Whether this mount's truncation is in flight. The masters' attributes may then have the new size, while size() is
+  // still the old one, so no commit extends the file. Commit the size first, and admit no write meanwhile.
+  void set_truncating(bool is_in_flight) { is_truncating_ = is_in_flight; }
   void truncated(const Attributes& now);
   void replaced(const Attributes& now);
   // A change of the size got no answer, and may have been made or not.
@@ -131,6 +136,7 @@ class PendingAttributes {
   uint64_t content_;
   bool dirty_ = false;
   bool ahead_ = false;
+  bool is_truncating_ = false;
   bool size_in_doubt_ = false;
   bool end_unknown_ = false;
   std::optional<FileTime> mtime_;
