@@ -146,8 +146,8 @@ Task<void> KernelRun::do_append(Worker& worker) {
   end_content(call, *history, error_of(done, cells.bytes()));
 }
 
-// Whether the truncating mount and another one could both not answer a recall, because they had unwritten stores or
-// were silent (docs/limits.md, "Mappings").
+// Whether the truncating mount had unwritten stores, and another mount had some too, or may not have answered
+// (docs/limits.md, "Mappings").
 bool KernelRun::may_refuse_truncation(const Call& call, const FileHistory& file) const {
   std::set<size_t> storing;
   for (const auto& [number, store] : file.stores) {
@@ -156,8 +156,7 @@ bool KernelRun::may_refuse_truncation(const Call& call, const FileHistory& file)
   for (const auto& [mount, until] : file.stored) {
     if (until >= call.begin) storing.insert(mount);
   }
-  const bool may_be_silent = call.begin < calm_at_ + kWellAfter;
-  return may_be_silent ? !storing.empty() : storing.contains(call.mount) && storing.size() > 1;
+  return storing.contains(call.mount) && (storing.size() > 1 || call.begin < calm_at_ + kWellAfter);
 }
 
 // By ftruncate(2), truncate(2) or O_TRUNC. It may also extend the file.
