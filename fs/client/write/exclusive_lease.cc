@@ -30,7 +30,8 @@ Task<Result<void>> ExclusiveLease::take(TimePoint until, bool beside_recall) {
       continue;
     }
     if (batching_ && may_write()) co_return Result<void>();
-    while (!leases_.may_ask(inode_) && !(beside_recall && recall_is_over())) {
+    // A request to lower the lease may still be in flight, and would lower the new one.
+    while (!leases_.may_ask(inode_) && !(beside_recall && recall_is_over() && !inode_.lease.lowering)) {
       Result<void> waited = co_await leases_.wait_news(until);
       if (!waited) co_return Error(ErrorCode::kIo, "the lease was not returned in time");
     }

@@ -63,6 +63,19 @@ TEST_F(ExclusiveLeaseTest, DirtyPagesAreWrittenDuringTheRecall) {
   EXPECT_TRUE(parts_.run(lease_.take_for_pages(parts_.shared.deadline(), parts_.errors.now())));
 }
 
+TEST_F(ExclusiveLeaseTest, PagesDoNotAskForALeaseThatIsBeingLowered) {
+  cluster_.script.refuses_slots = true;
+  cluster_.inode().lease.lowering = true;
+  begin_recall();
+  (void)FileCluster::begin(parts_.tasks, lease_.take_for_pages(parts_.shared.deadline(), parts_.errors.now()));
+  cluster_.simulator.run_for(1s);
+  EXPECT_THAT(cluster_.seen(), IsEmpty());
+  cluster_.inode().lease.lowering = false;
+  parts_.shared.leases.tell_news();
+  cluster_.simulator.run_for(1s);
+  EXPECT_THAT(cluster_.seen(), testing::Contains("lease"));
+}
+
 TEST_F(ExclusiveLeaseTest, ABusyWriterKeepsANewLeaseForAFewMilliseconds) {
   EXPECT_TRUE(take());
   const TimePoint began = cluster_.simulator.now();

@@ -35,6 +35,7 @@ struct FileScript {
   uint64_t leases = 0;
   bool too_few_servers = false;   // for new chunks
   bool loses_chunks = false;      // the chunkserver refuses writes, and the master gives up the chunk
+  bool refuses_slots = false;     // for pages: the master does not wait for the recall that the client handles
   ErrorCode commit_error{};       // 0: commits succeed
   ErrorCode session_error{};      // unless 0, the session has ended, and new ones are refused
   ReleasedChunk released;         // from the last OpenChunkRequest
@@ -122,7 +123,8 @@ class Master {
     }
     co_return reply;
   }
-  Task<Result<WriteLeaseReply>> lease(WriteLeaseRequest, RpcRequest) {
+  Task<Result<WriteLeaseReply>> lease(WriteLeaseRequest request, RpcRequest) {
+    if (request.renew && script_.refuses_slots) co_return Error(ErrorCode::kWait);
     note("lease");
     co_return WriteLeaseReply{.attributes = script_.file, .lease = new_lease(), .locked_elsewhere = false};
   }
