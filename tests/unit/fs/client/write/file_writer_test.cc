@@ -89,6 +89,19 @@ TEST_F(FileWriterTest, ARecallOfACleanFileWaitsForNothing) {
   EXPECT_THAT(cluster_.seen(), IsEmpty());
 }
 
+// At the master, that commit may be queued behind the operation that waits for the recall.
+TEST_F(FileWriterTest, ARecallDoesNotWaitForACommitThatOnlySeals) {
+  EXPECT_TRUE(append(10));
+  EXPECT_TRUE(run(writer_.sync()));
+  cluster_.cut_off_master();
+  EXPECT_TRUE(writer_.closed());
+  writer_.last_close();
+  cluster_.simulator.run_for(2s);
+  const TimePoint began = cluster_.simulator.now();
+  give_up_lease(true);
+  EXPECT_LT(cluster_.simulator.now() - began, 1ms);
+}
+
 TEST_F(FileWriterTest, DataThatCannotBeWrittenBeforeARecallIsLostWithOneError) {
   EXPECT_TRUE(append(10));
   cluster_.script.commit_error = ErrorCode::kAccess;
