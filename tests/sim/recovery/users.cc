@@ -103,10 +103,17 @@ void Users::change() {
 }
 
 // consistency.md: a mount keeps a failed write while the chunkservers are down, and other mounts wait for that file.
+// A copy that the chunk's record does not list, such as that of a removed chunkserver, does not help the write.
 bool Users::has_waiting_writer(InodeId inode) {
-  const ChunkId chunk = chunk_of(inode).id;
-  return file(inode).states.back().cause == Cause::kFailure && chunk &&
-         !scene_.disks.serve(scene_.disks.present(), {chunk});
+  const FileChunk chunk = chunk_of(inode);
+  if (file(inode).states.back().cause != Cause::kFailure || !chunk.id) return false;
+  DiskSet listed;
+  for (const DiskContents::Piece& piece : scene_.disks.pieces_of(chunk.id)) {
+    if (!scene_.disks.present().contains(piece.disk)) continue;
+    const ServerId server = scene_.cluster.chunk_server(piece.server)->server();
+    if (std::ranges::count(chunk.chunk.pieces(), server, &ReplicaRecord::server) > 0) listed.insert(piece.disk);
+  }
+  return !scene_.disks.serve(listed, {chunk.id});
 }
 
 InodeId Users::create_empty() {
