@@ -260,7 +260,8 @@ TEST_F(Exports, ASyncReportsAClosedFileThatLeftTheExportsBeforeItsWriteBack) {
   cluster.mount_node(1).pause();
   set(cluster, "/", true);
   cluster.mount_node(1).resume();
-  cluster.simulator().run_for(2s);
+  // The sync begins at the first moment at which the file no longer counts as unsynced.
+  ASSERT_TRUE(cluster.simulator().run_until([&] { return cluster.file_system(1)->unsynced().empty(); }, 10s));
   EXPECT_FALSE(cluster.run<Result<void>>(1, sync).value());
 }
 

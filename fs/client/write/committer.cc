@@ -123,15 +123,15 @@ Task<Result<void>> Committer::sync(Kind kind, RequestId request) {
 Task<Outcome> Committer::conclude(Kind kind, Result<void> done, WriteErrors::Moment began, TimePoint until) {
   std::optional<Error> broken = chunks_.broken();
   Outcome outcome = errors_.outcome(done, broken, began);
-  if (outcome.kind == Outcome::Kind::kRefused) sender_.discard();
   // Temporary files, and those that are replaced, are often removed before they are completely written back.
   bool removed = false;
   const bool has_failed = broken || outcome.is_loss() || done.failed_with(ErrorCode::kStale);
+  const WriteErrors::Moment asked = errors_.now();
   if (has_failed && !open_()) removed = co_await is_removed(until);
-  if (removed) {
-    sender_.discard();
-    outcome = {};
-  }
+  // No co_await may come between dropping the data and reporting its loss: the file would look complete meanwhile.
+  // The end of a session has already dropped the refused data.
+  if (removed || (outcome.kind == Outcome::Kind::kRefused && !errors_.session_ended_since(asked))) sender_.discard();
+  if (removed) outcome = {};
   // A background sync without an answer is repeated, and is not an error yet.
   const bool repeated = outcome.kind == Outcome::Kind::kKept && kind == Kind::kBackground;
   if (repeated && !late_) {
