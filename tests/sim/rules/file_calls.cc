@@ -237,6 +237,13 @@ void FileCalls::end_removal(const Call& call, File& file, uint64_t from) {
   const auto has_trash = [from](const Rules* rules) { return rules->has_trash(directory_of(from)); };
   if (std::ranges::all_of(scene_.rules.since(call.rules_mark), has_trash)) file.trash_of = directory_of(from);
   file.removal_mark = call.rules_mark;
+  for (size_t mount = 0; mount < kMounts && scene_.may_have_new_leader && file.place() == 0; ++mount) {
+    const auto hides = [&](const Rules* rules) {
+      return !rules->refusals(mount, directory_of(from), Need::kSee).empty();
+    };
+    const bool is_open = scene_.mounts[mount].handles.contains(file.number);
+    if (is_open && std::ranges::any_of(scene_.rules.since(file.creation_mark), hides)) file.ignored.insert(mount);
+  }
 }
 
 Task<void> FileCalls::replace(size_t mount, File* file, File* replaced) {

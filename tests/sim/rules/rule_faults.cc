@@ -65,6 +65,7 @@ void RuleFaults::hit_server() {
   const Duration time = some_ms(0, 2500);
   SimNode& leader = cluster.master(master);
   const uint64_t kind = scene_.random->below(4);
+  if (kind <= 2) scene_.may_have_new_leader = true;
   if (kind < 2) {
     leader.crash(crash);
     begin("the leader dies", leader.name(), time, [&cluster, master] { cluster.start_master(master); });

@@ -105,6 +105,8 @@ void Scene::excuse_losses() {
   for (File& file : files) {
     for (const auto& [mount, since] : file.squashed)
       excuse_loss(file, mount, since);
+    for (const size_t mount : file.ignored)
+      excuse_loss(file, mount, 0);
     for (const auto& [mount, move] : std::exchange(file.moves, {})) {
       if (rules.export_varies(move.rules_mark, mount, move.directory)) excuse_loss(file, mount, 0);
       if (!move.has_ended || rules.export_varies(rules.mark(), mount, move.directory)) file.moves[mount] = move;

@@ -49,6 +49,8 @@ struct File {
     bool has_ended = false;  // it then counts until that change has ended, too
   };
   std::map<size_t, Move> moves = {};  // by mount
+  // The mounts whose open handle may not have kept the removed file, because a new leader ignored it (docs/limits.md).
+  std::set<size_t> ignored = {};
 
   Witness witness() const { return {Witness::Kind::kFile, number}; }
   bool has_sure_place() const { return history.possible(kPlace).size() == 1; }
@@ -118,6 +120,7 @@ class Scene {
   std::deque<File> files;
   std::array<MountState, kMounts> mounts;
   bool programs_wait = false;  // they begin no call
+  bool may_have_new_leader = false;
 
  private:
   std::list<Danger> dangers_;
