@@ -28,6 +28,8 @@ class Job {
   // The lock, the log and the files must be intact, except for what the mount may have lost since the last check.
   Task<void> check();
 
+  void drop_files() { log_.reset(); }
+
   bool is_idle = false;  // while its mount is connected; so the masters keep its lock
 
  private:

@@ -29,6 +29,13 @@ Task<void> SharedFiles::prepare() {
     co_await replace(&name);
 }
 
+void SharedFiles::drop_files() {
+  for (Reader& reader : readers_) {
+    reader.open.clear();
+    reader.mapping.reset();
+  }
+}
+
 // ---------------------------------------------------------------- the changer
 
 Task<void> SharedFiles::change_forever() {

@@ -34,6 +34,7 @@ class SharedFiles {
   bool has_stores(size_t mount) const { return readers_[mount].has_stores; }
   // Then the mount may have the page slot, whose recall is a need.
   bool may_write_pages(size_t mount) const { return has_stores(mount) && readers_[mount].is_overwritten; }
+  void drop_files();
 
  private:
   struct File {

@@ -25,7 +25,11 @@ class SilenceRun {
       jobs_.emplace_back(scene_, mount);
     }
   }
+  // An open file refers to its kernel, and a kernel's tasks refer to this object. So they end in this order.
   ~SilenceRun() {
+    shared_.drop_files();
+    for (Job& one : jobs_)
+      one.drop_files();
     for (size_t mount = 0; mount < scene_.mounts.size(); ++mount) {
       for (SimNode* node : {&cluster_.mount_node(mount), &cluster_.kernel_node(mount)}) {
         if (node->running()) node->crash(Crash::kProcess);
