@@ -85,13 +85,15 @@ class [[nodiscard]] Task {
   }
   ~Task() { destroy(); }
 
+  // The task starts as an ordinary call, and its caller suspends only if the task has to wait. A transfer to the task
+  // and back would use stack for each await, because GCC makes no tail calls at -O0 or with a sanitizer.
   struct Awaiter {
     Handle handle;
-    bool await_ready() const noexcept { return false; }
-    std::coroutine_handle<> await_suspend(std::coroutine_handle<> waiter) noexcept {
-      handle.promise().continuation = waiter;
-      return handle;
+    bool await_ready() const noexcept {
+      handle.resume();
+      return handle.done();
     }
+    void await_suspend(std::coroutine_handle<> waiter) const noexcept { handle.promise().continuation = waiter; }
     T await_resume() {
       if constexpr (!std::is_void_v<T>) return std::move(*handle.promise().value);
     }

@@ -40,11 +40,13 @@ class RequestGroup {
   class [[nodiscard]] Awaiter : Running {
    public:
     Awaiter(RequestGroup& group, Task<T> task) : group_(group), task_(std::move(task)) {}
-    bool await_ready() const noexcept { return false; }
-    std::coroutine_handle<> await_suspend(std::coroutine_handle<> waiter) noexcept {
-      caller = waiter;
+    bool await_ready() noexcept {
       group_.running_.push_back(*this);
-      return std::move(task_).operator co_await().await_suspend(waiter);
+      return std::move(task_).operator co_await().await_ready();
+    }
+    void await_suspend(std::coroutine_handle<> waiter) noexcept {
+      caller = waiter;
+      std::move(task_).operator co_await().await_suspend(waiter);
     }
     auto await_resume() {
       if constexpr (!std::is_void_v<T>)
