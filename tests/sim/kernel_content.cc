@@ -110,7 +110,8 @@ Task<void> KernelRun::do_append(Worker& worker) {
     file = *found;
   } else {
     const CallPtr call = begin(worker.mount, fmt::format("open inode {} to append", SimKernel::inode_of(file)));
-    const int flags = O_APPEND | (random_->chance(1, 2) ? O_RDWR : O_WRONLY) | (random_->chance(1, 8) ? O_SYNC : 0);
+    const int access = random_->chance(1, 2) ? O_RDWR : O_WRONLY;
+    const int flags = O_APPEND | access | (random_->chance(1, 8) ? O_SYNC : 0);
     const Sys<FilePtr> opened = co_await kernel(worker.mount)->open_held(SimKernel::held(file), flags);
     if (!end(call, opened.error, {}) || !opened) co_return;
     worker.open.push_back(file = opened.value);

@@ -20,7 +20,8 @@ bool KernelRun::next_outage() {
   if (std::ranges::any_of(calls_, [this](const auto& call) { return has_met_outage(*call.second); })) return true;
   if (outages_ == kOutagesMax || !work_left() || !random_->chance(1, 2)) return false;
   const bool of_masters = random_->chance(1, 2), crashes = random_->chance(1, 2);
-  const Duration duration = (random_->chance(1, 6) ? kLongOutageMin : kOutageMin) + some(30s);
+  const Duration shortest = random_->chance(1, 6) ? kLongOutageMin : kOutageMin;
+  const Duration duration = shortest + some(30s);
   tell(fmt::format("outage: all {} {} for {} s", of_masters ? "masters" : "chunkservers", crashes ? "crash" : "stop",
                    duration / 1s));
   ++outages_;

@@ -101,9 +101,11 @@ TEST_F(Advice, BothSitesSuggestAFailbackAfterAFailover) {
   EXPECT_THAT(status_of(b_).trouble, ContainsRegex("has taken over.*failback.*there"));
   for (SimSite* site : {&a_, &b_}) {
     const SnapshotOp removal{.name = status_of(*site).state, .remove = true};
-    EXPECT_THAT(status_of(*site).trouble + message_of(change(*site, removal)), Not(ContainsRegex("forget|demote")));
+    const std::string trouble = status_of(*site).trouble;
+    EXPECT_THAT(trouble + message_of(change(*site, removal)), Not(ContainsRegex("forget|demote")));
   }
-  EXPECT_THAT(message_of(pull_once()) + message_of(revert_site(b_, "")), Not(HasSubstr("demote")));
+  const std::string pulled = message_of(pull_once());
+  EXPECT_THAT(pulled + message_of(revert_site(b_, "")), Not(HasSubstr("demote")));
 }
 
 TEST_F(Advice, NeitherSiteIsTheSuccessorIfADemotionIsUndoneAfterTheSwitchover) {

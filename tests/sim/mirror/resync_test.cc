@@ -94,7 +94,8 @@ TEST_F(Resyncs, AnUnknownOrEmptySourceMustBeNamed) {
   must(pull_once());
   must(resync(b_, false));
   const auto pull_from_stranger = [&] { return message_of(b_.wait_for(begin_pull(b_, stranger, {.once = true}))); };
-  EXPECT_THAT(pull_from_stranger(), HasSubstr("resync /top --source " + must(stranger.info()).name));
+  const std::string refusal = pull_from_stranger();
+  EXPECT_THAT(refusal, HasSubstr("resync /top --source " + must(stranger.info()).name));
   must(a_.observe(a_.observer().unlink(a_.top(), "file")));
   EXPECT_THAT(message_of(pull_once()), HasSubstr("is empty"));
   must(resync(b_));

@@ -97,7 +97,8 @@ TEST_F(StoredStreams, NoRecordTouchesTheSnapshots) {
   EXPECT_FALSE(forge({Select{}, Create{.name = ".snapshots", .type = FileType::kDirectory}, Close{}, Close{}}));
   EXPECT_FALSE(forge({Path{.names = {"file"}}, Leave{.stays = true}, Select{}, Attach{".snapshots"}, Close{}}));
   const InodeId base = must(b_.observe(find_path(b_.observer(), b_.top(), ".snapshots/base")));
-  EXPECT_EQ(first_difference(must(b_.picture(base)), must(a_.picture(a_.top()))), "");
+  const auto stored = must(b_.picture(base));
+  EXPECT_EQ(first_difference(stored, must(a_.picture(a_.top()))), "");
 }
 
 TEST_F(StoredStreams, AStateAgesWhileItsStreamIsStored) {

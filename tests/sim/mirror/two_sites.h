@@ -103,7 +103,8 @@ class TwoSites : public testing::Test {
 
   // Empty: the directories are equal.
   static std::string difference(SimSite& one, SimSite& other) {
-    return first_difference(must(one.picture(one.top())), must(other.picture(other.top())));
+    const auto first = must(one.picture(one.top()));
+    return first_difference(first, must(other.picture(other.top())));
   }
 
   Simulator simulator_{1};

@@ -96,7 +96,10 @@ void RecoveryRun::step() {
   } else if (choice < 37) {
     absences_.return_one();
   } else if (choice < 39) {
-    if (!absences_.away().empty()) administrator_.remove_server(scene_.any_of(absences_.away()), random_.chance(1, 2));
+    if (!absences_.away().empty()) {
+      const auto server = scene_.any_of(absences_.away());
+      administrator_.remove_server(server, random_.chance(1, 2));
+    }
   } else if (choice < 40) {
     administrator_.restart_master();
   } else if (choice < 41) {

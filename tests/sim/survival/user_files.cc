@@ -107,7 +107,8 @@ Result<std::string> UserFiles::create(InodeId directory, size_t bytes) {
 
 Result<std::string> UserFiles::write(InodeId inode) {
   const size_t size = std::ranges::find(files_, inode, &UserFile::inode)->content.size();
-  return write(inode, random_.chance(1, 2) ? size : random_.below(size), 1 + random_.below(500));
+  const size_t offset = random_.chance(1, 2) ? size : random_.below(size);
+  return write(inode, offset, 1 + random_.below(500));
 }
 
 Result<std::string> UserFiles::write_and_keep_open(InodeId inode) {
