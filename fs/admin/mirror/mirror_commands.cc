@@ -158,8 +158,10 @@ Result<void> point_link(const std::string& link, const std::string& target) {
     return Error(ErrorCode::kExists, "--link " + link + " exists, and is not a symbolic link");
   const std::string next = link + ".cairn-new";
   (void)::unlink(next.c_str());
-  if (::symlink(target.c_str(), next.c_str()) != 0 || ::rename(next.c_str(), link.c_str()) != 0)
-    return Error(from_errno(errno), in_words(errno_error("--link " + link)));
+  if (::symlink(target.c_str(), next.c_str()) != 0 || ::rename(next.c_str(), link.c_str()) != 0) {
+    const std::error_code code(errno, std::generic_category());
+    return Error(from_errno(code.value()), in_words(errno_error("--link " + link, code)));
+  }
   return {};
 }
 
