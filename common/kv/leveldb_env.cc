@@ -111,10 +111,10 @@ class LogLogger : public leveldb::Logger {
   void Logv(const char* format, va_list arguments) override {
     if (!log_enabled(LogLevel::kDebug)) return;
     char text[512];
-#pragma clang diagnostic push
-#pragma clang diagnostic ignored "-Wformat-nonliteral"
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wformat-nonliteral"
     std::vsnprintf(text, sizeof text, format, arguments);
-#pragma clang diagnostic pop
+#pragma GCC diagnostic pop
     std::string_view line(text);
     while (line.ends_with('\n'))
       line.remove_suffix(1);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <ctime>
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <openssl/pem.h>
 #include <utility>
@@ -230,20 +231,18 @@ Result<std::vector<CertificateInfo>> read_certificates(std::string_view pem) {
   return out;
 }
 
-static std::string format_utc(WallTime time, const char* format) {
+static std::tm utc_parts(WallTime time) {
   const time_t seconds = static_cast<time_t>(time.ns / kNsPerSecond);
   std::tm parts{};
   ::gmtime_r(&seconds, &parts);
-  char text[64] = "";
-  std::strftime(text, sizeof text, format, &parts);
-  return text;
+  return parts;
 }
 
 std::string date_of(WallTime time) {
-  return format_utc(time, "%Y-%m-%d %H:%M UTC");
+  return fmt::format("{:%Y-%m-%d %H:%M} UTC", utc_parts(time));
 }
 std::string date_and_second_of(WallTime time) {
-  return format_utc(time, "%Y-%m-%d %H:%M:%S UTC");
+  return fmt::format("{:%Y-%m-%d %H:%M:%S} UTC", utc_parts(time));
 }
 
 Error openssl_error(ErrorCode code, std::string_view doing) {

@@ -18,6 +18,12 @@
 
 namespace cairn {
 
+// A directory below the root of the mount. In the anonymous namespace, this type makes GCC 16 crash in tree_page.
+struct OpenTree {
+  MountedDirectory directory;
+  std::filesystem::path path;  // on this machine
+};
+
 namespace {
 
 constexpr size_t kTreesShownMax = 200;
@@ -29,12 +35,6 @@ struct MountChoice {
   std::vector<Address> masters;
   std::string mountpoint;
   bool needs_path = false;  // otherwise the default is the root
-};
-
-// A directory below the root of the mount.
-struct OpenTree {
-  MountedDirectory directory;
-  std::filesystem::path path;  // on this machine
 };
 
 // The masters name quotas by their path in the cluster, so a mount of a subdirectory would mislead.

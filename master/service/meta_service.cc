@@ -49,7 +49,7 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       repairs_(core, kept, objects_),
       changes_(core, sessions, rights, change_lists_bytes) {
   sessions_.on_stalled([this] { chunks_.excuse_silence(); });
-  recalls_.on_released([this](SessionId session, const auto& chunks) { chunks_.released(session, chunks); });
+  recalls_.on_released([this](SessionId session, const auto& ids) { chunks_.released(session, ids); });
   recalls_.set_kept_waiting([this](SessionId session) { return chunks_.keeps_waiting(session); });
   recalls_.set_in_outage([this](SessionId session) { return chunks_.lacks_servers_for(session); });
 }

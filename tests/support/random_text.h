@@ -10,8 +10,8 @@
 namespace cairn {
 
 // `size` bytes at `offset` of an endless, incompressible sequence that the seed determines (SplitMix64).
-[[clang::no_sanitize("address", "undefined")]] inline std::string random_text(size_t size, uint64_t seed,
-                                                                              uint64_t offset = 0) {
+[[gnu::no_sanitize("address", "undefined")]] inline std::string random_text(size_t size, uint64_t seed,
+                                                                            uint64_t offset = 0) {
   constexpr size_t kWordBytes = sizeof(uint64_t);
   const size_t skipped = offset % kWordBytes;
   const size_t words = (skipped + size) / kWordBytes + 1;

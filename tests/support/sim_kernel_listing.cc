@@ -5,13 +5,20 @@
 
 namespace cairn {
 
+// A fuse_dirent ends with an array of unknown size, so a coroutine cannot keep one in its frame.
+struct DirentFields {
+  uint64_t ino, off;
+  uint32_t namelen, type;
+};
+static_assert(sizeof(DirentFields) == offsetof(fuse_dirent, name));
+
 // Call it with the directory's lock. Adds the listed names and inodes as if they had just been looked up.
 Task<void> SimKernel::take_listing(InodePtr directory, std::string body, uint64_t version, uint64_t evictions,
                                    std::shared_ptr<Listing> listing, std::shared_ptr<uint64_t> offset, bool plus) {
   size_t head = plus ? sizeof(fuse_entry_out) : 0;
   for (size_t at = 0; at + head + sizeof(fuse_dirent) <= body.size();) {
     fuse_entry_out entry{};
-    fuse_dirent one{};
+    DirentFields one{};
     if (plus) std::memcpy(&entry, body.data() + at, sizeof entry);
     std::memcpy(&one, body.data() + at + head, sizeof one);
     std::string name(body.data() + at + head + offsetof(fuse_dirent, name), one.namelen);

@@ -10,7 +10,7 @@ namespace {
 
 class FuseListings : public FuseFiles {};
 INSTANTIATE_TEST_SUITE_P(Kernel, FuseListings, ::testing::Bool(),
-                         [](const auto& info) { return info.param ? "Masked" : "Full"; });
+                         [](const auto& test) { return test.param ? "Masked" : "Full"; });
 
 TEST_P(FuseListings, AListingIsWholeWhileEntriesAreRemovedAndMade) {
   constexpr int kFiles = 5000;
@@ -109,7 +109,7 @@ class FuseLongListings : public FuseFiles {
   DIR* listing_ = nullptr;
 };
 INSTANTIATE_TEST_SUITE_P(Kernel, FuseLongListings, ::testing::Bool(),
-                         [](const auto& info) { return info.param ? "Masked" : "Full"; });
+                         [](const auto& test) { return test.param ? "Masked" : "Full"; });
 
 TEST_P(FuseLongListings, DoNotTakeBackWhatWasDoneMeanwhile) {
   for (size_t i = 0; i < kFiles; ++i) {

@@ -27,7 +27,7 @@ namespace cairn {
 namespace {
 
 INSTANTIATE_TEST_SUITE_P(Kernel, FuseFiles, ::testing::Bool(),
-                         [](const auto& info) { return info.param ? "Masked" : "Full"; });
+                         [](const auto& test) { return test.param ? "Masked" : "Full"; });
 
 // ---- data
 

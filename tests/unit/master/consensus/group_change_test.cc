@@ -312,10 +312,10 @@ TEST_P(GroupCheckpoint, StandsInForALogThatIsTooShort) {
 }
 
 INSTANTIATE_TEST_SUITE_P(TransferCutOff, GroupCheckpoint, testing::Values(Cut::kNone, Cut::kSender, Cut::kReceiver),
-                         [](const testing::TestParamInfo<Cut>& info) {
-                           return info.param == Cut::kNone     ? "Never"
-                                  : info.param == Cut::kSender ? "BySender"
-                                                               : "ByReceiver";
+                         [](const testing::TestParamInfo<Cut>& cut) {
+                           return cut.param == Cut::kNone     ? "Never"
+                                  : cut.param == Cut::kSender ? "BySender"
+                                                              : "ByReceiver";
                          });
 
 }  // namespace

@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 
 class KernelSizeTest : public ::testing::Test {
  protected:
-  static constexpr KernelPages kPages;
+  static constexpr KernelPages kPages{};
   static constexpr ByteRange kFirstPage{0, 4096};
   static constexpr TimePoint kNow = TimePoint() + 1h;
   static constexpr LateAnswer kSetattr{.size = 100, .until = kNow + 200ms};
