@@ -1,6 +1,6 @@
-# Cairn's build. Presets: release, dev, debug, asan, ubsan, tsan, arm64 (CMakePresets.json). For the tests,
-# see docs/internals/testing.md.
-cmake_minimum_required(VERSION 3.25)
+# Cairn's build. Presets: release, dev, debug, asan, ubsan, tsan, fuzz, arm64 (CMakePresets.json). For the
+# tests, see docs/internals/testing.md.
+cmake_minimum_required(VERSION 4.4)
 project(Cairn VERSION 0.7.0 DESCRIPTION "A distributed filesystem" LANGUAGES C CXX)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
@@ -8,7 +8,7 @@ list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers: empty, \"address\", \"address,undefined\" or \"thread\"")
 set_property(CACHE CAIRN_SANITIZE PROPERTY STRINGS "" "address" "address,undefined" "thread")
 set(CAIRN_VERSION "" CACHE STRING "Version of the programs; empty: ${PROJECT_VERSION} and the commit, if git knows it")
-option(CAIRN_WERROR "Treat warnings in Cairn's own code as errors" ON)
+option(CAIRN_WERROR "Treat GCC's warnings in Cairn's own code as errors" ON)
 option(CAIRN_TESTS "Build the tests" ON)
 option(CAIRN_BENCHMARKS "Build the benchmarks in bench" OFF)
 option(CAIRN_BATCHES "Compile the sources of a target as one file: far faster for all of them, slower after a change of one" ON)

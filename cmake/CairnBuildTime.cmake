@@ -124,8 +124,13 @@ set(cairn_tests_headers ${cairn_product_headers} gmock/gmock.h common/sim/sim_wo
 
 # By default, CMake marks them as system headers. The compiler would neither warn in them, nor notice their changes.
 set(CMAKE_PCH_PROLOGUE "")
-# By default, CMake also passes the absolute path of their list, which ccache would compare.
-set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
+if(cairn_gcc)
+  # Lists them among the dependencies of each source. GCC crashes if it gets this option without -MD.
+  string(APPEND CMAKE_DEPFILE_FLAGS_CXX " -fpch-deps")
+else()
+  # By default, CMake also passes the absolute path of their list, which ccache would compare.
+  set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
+endif()
 
 # Creates the target `owner`, which precompiles the headers of a KIND.
 function(cairn_precompile owner KIND CAIRN_WITH_SANITIZER)
@@ -142,7 +147,8 @@ function(cairn_precompile owner KIND CAIRN_WITH_SANITIZER)
   # The result contains absolute paths, so each clone makes its own, and ccache must not compare it. Instead ccache
   # compares this constant file, and the headers themselves: the compiler lists them as dependencies of each source.
   set_target_properties(${owner} PROPERTIES CXX_COMPILER_LAUNCHER "${cairn_fast_compiler}")
-  file(CONFIGURE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${owner}.dir/cmake_pch.hxx.pch.sum" CONTENT "${KIND}")
+  file(CONFIGURE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${owner}.dir/cmake_pch.hxx${CMAKE_PCH_EXTENSION}.sum"
+       CONTENT "${KIND}")
 endfunction()
 
 # Makes TARGET use the precompiled headers of a KIND: product or tests.

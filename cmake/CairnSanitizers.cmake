@@ -19,7 +19,7 @@ macro(cairn_instrument ON_OR_OFF)
 endmacro()
 
 # vptr checks need the type information of third-party classes, which Debian's LevelDB is built without.
-set(cairn_impossible_checks -fno-sanitize=vptr,function)
+set(cairn_impossible_checks -fno-sanitize=vptr $<$<CXX_COMPILER_ID:Clang>:-fno-sanitize=function>)
 
 # Marks a target that decodes bytes from a disk or the network. Misaligned reads and overflows arise there, so the
 # preset asan adds UndefinedBehaviorSanitizer.
@@ -34,8 +34,15 @@ if(CAIRN_SANITIZE)
   if(CAIRN_SANITIZE MATCHES "undefined")
     list(APPEND cairn_sanitize_flags ${cairn_impossible_checks})
   endif()
-  add_link_options(${cairn_sanitize_flags})  # the runtime of AddressSanitizer includes that of the decoders' checks
+  add_link_options(${cairn_sanitize_flags})
+  if(cairn_gcc)  # the shared runtimes are slower, and refuse the libraries that tests preload
+    add_link_options(-static-libasan -static-libubsan -static-libtsan)
+  endif()
+  if(cairn_gcc AND CAIRN_SANITIZE STREQUAL "thread")
+    add_compile_options(-Wno-tsan)  # Asio has fences, which ThreadSanitizer ignores
+  endif()
   if(CAIRN_SANITIZE STREQUAL "address")
+    add_link_options(-fsanitize=undefined)  # for the decoders
     list(APPEND cairn_sanitize_flags -Oz)
   endif()
   add_compile_options("$<$<BOOL:$<TARGET_PROPERTY:WITH_SANITIZER>>:${cairn_sanitize_flags}>")

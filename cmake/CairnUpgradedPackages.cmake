@@ -4,12 +4,16 @@
 # Programs would keep an old static library, and the compiler would refuse its own precompiled headers. So an upgrade
 # removes all objects. ccache then returns those that the upgrade has not affected.
 function(cairn_notice_upgraded_packages)
-  execute_process(COMMAND dpkg-query --show "*-dev" "clang-1?" "lld-1?" capnproto "protobuf-compiler*"
+  execute_process(COMMAND dpkg-query --show "*-dev" "clang-2?" "lld-2?" capnproto "protobuf-compiler*"
                   OUTPUT_VARIABLE listed ERROR_QUIET)
   string(REGEX MATCHALL "[^\n\t]+\t[^\n]+" installed "${listed}")  # only installed packages have a version
   if(NOT installed)
     return()
   endif()
+  # The compiler need not come from a package. CMake asks for its version only once.
+  execute_process(COMMAND "${CMAKE_CXX_COMPILER}" --version OUTPUT_VARIABLE compiler)
+  string(SHA1 compiler "${compiler}")
+  list(APPEND installed "compiler\t${compiler}")
 
   set(record "${PROJECT_BINARY_DIR}/packages.txt")
   set(replaced unknown)
@@ -19,7 +23,7 @@ function(cairn_notice_upgraded_packages)
   endif()
   if(replaced)
     string(REGEX REPLACE "[][*?]" "[\\0]" build "${PROJECT_BINARY_DIR}")
-    file(GLOB_RECURSE outdated "${build}/*.o" "${build}/*.pch" "${build}/generated/*")
+    file(GLOB_RECURSE outdated "${build}/*.o" "${build}/*.[gp]ch" "${build}/generated/*")
     file(REMOVE ${outdated} "${record}")
   endif()
   list(JOIN installed "\n" lines)

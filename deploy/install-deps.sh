@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Installs the distribution's packages that Cairn needs. This is the only list of packages: CI and deploy/quickstart.sh
-# use it, too. If everything is installed, the script ends in a fraction of a second without calling apt.
+# Installs the distribution's packages that Cairn needs, and calls install-toolchain.sh for what is too old there. This is
+# the only list of packages: CI and deploy/quickstart.sh use it, too. If everything is installed, the script ends in a
+# fraction of a second without calling apt.
 set -euo pipefail
 
 usage() {
@@ -9,23 +10,24 @@ usage: deploy/install-deps.sh [--build] [--package] [--run] [--check] [--test] [
                               [--quick] [--portable] [--long] [--bench] [--list] [PACKAGE|./FILE.deb]...
        deploy/install-deps.sh --sources SUITE
 
-  --build   compiler, build tools and libraries with their headers, for the programs alone
+  --build   GCC 16, CMake 4.4, build tools and libraries with their headers, for the programs alone
   --run     what the finished programs need at run time
   --package what deploy/build-packages.sh needs beyond that
   --portable  what it needs further with --portable; --test has them too
   --quick   what `tests/run.sh` needs without options: GoogleTest, the fast linters, and a few tools
-  --check   that, and the sanitizers and the other linters
+  --check   that, and the other linters with Node.js 26, and clang for the fuzzers
   --test    tools that the system tests of `tests/run.sh --ci` use (fio, rsync, sqlite3, podman, ...)
   --databases  MariaDB and Redis without their services, for deploy/examples/databases.py; --test has them too
   --csi     gRPC and protobuf, to build cairn-csi; --test has them too
   --kubernetes  what `tests/run.sh --kubernetes` installs from Debian
-  --long    what `tests/run.sh --long` needs beyond that: QEMU, Samba, Ansible, and libraries of earlier releases
+  --long    what `tests/run.sh --long` needs beyond that: QEMU, Samba, Ansible, and what builds earlier releases
   --bench   Google Benchmark, and MooseFS for the comparison in bench/
   --list    print the chosen packages and stop
   --sources print lines for sources.list where a suite such as bookworm-backports may be found, the best first
 
 Default: --build --run --check --test. Needs root or sudo. Debian 12 and 13 are tested; on other systems the script tries
 Debian 13's package names. Packages that have left the mirror come from Debian's archive, with verified signatures.
+If GCC, CMake or Node.js is missing or too old, micromamba gets it from conda-forge: see deploy/install-toolchain.sh.
 USAGE
 }
 
@@ -47,7 +49,8 @@ case $system in
 esac
 
 build_packages=(
-  clang-19 lld-19 ccache cmake ninja-build pkg-config
+  libc6-dev binutils lld-22 ccache ninja-build pkg-config
+  ca-certificates  # for micromamba
   "$boost" libssl-dev
   capnproto libcapnp-dev
   libleveldb-dev libsnappy-dev
@@ -63,17 +66,17 @@ run_packages=(
 # Keep this list short: with their dependencies, at most 50 packages beyond those above.
 quick_packages=(
   libgtest-dev libgmock-dev python3
-  git clang-format-19 flake8 mypy shellcheck  # tests/style/check.py
+  git clang-format-22 flake8 mypy shellcheck  # tests/style/check.py
   acl iproute2 openssl rsync  # the system tests of the tier quick
 )
 check_packages=(
   "${quick_packages[@]}"
-  libclang-rt-19-dev llvm-19  # llvm-symbolizer: shows lines in the reports of sanitizers
-  clang-tidy-19 eslint node-typescript  # tests/style/check.py
+  clang-22 libclang-rt-22-dev llvm-22  # the preset fuzz
+  clang-tidy-22 eslint node-typescript  # tests/style/check.py
   fish zsh  # run the completion scripts
 )
-package_packages=(debhelper dpkg-dev cmake git python3)
-portable_packages=(nasm binutils-aarch64-linux-gnu make rpm llvm-19 qemu-user)
+package_packages=(debhelper dpkg-dev git python3)
+portable_packages=(nasm binutils-aarch64-linux-gnu make rpm libdeflate-tools clang-22 llvm-22 qemu-user)
 # Only the programs: the packages mariadb-server and redis-server also install services and start them.
 database_packages=(mariadb-server-core mariadb-client-core redis-tools python3 python3-pymysql python3-redis procps)
 csi_packages=(libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc)
@@ -84,17 +87,18 @@ kubernetes_packages=(
 )
 test_packages=(
   "${database_packages[@]}" "${package_packages[@]}" "${portable_packages[@]}" "${csi_test_packages[@]}"
-  python3 git make curl ca-certificates xz-utils
+  python3 git make gcc g++ curl ca-certificates xz-utils
   fio rsync sqlite3 "$postgresql" attr acl borgbackup restic gocryptfs
   iproute2 iptables procps psmisc strace btrfs-progs
-  nodejs podman podman-compose "$container_names" runc busybox-static
+  podman podman-compose "$container_names" runc busybox-static
   lsyncd node-chokidar  # real watchers. Without /etc/lsyncd/lsyncd.conf.lua, lsyncd's package starts no service
   chromium chromium-driver python3-selenium fonts-dejavu-core openssl  # the dashboard
   mmdebstrap  # a fresh Debian 12, to install Cairn on
   gpg gpg-agent  # sign the repositories on which this script is tested
 )
 long_packages=(
-  libspdlog-dev liburing-dev qemu-system-x86 qemu-system-arm busybox-static cpio kmod samba samba-vfs-modules smbclient
+  clang-19 lld-19 libspdlog-dev liburing-dev  # earlier releases
+  qemu-system-x86 qemu-system-arm busybox-static cpio kmod samba samba-vfs-modules smbclient
   ansible-core openssh-client swtpm e2fsprogs
 )
 bench_packages=(libbenchmark-dev moosefs-master moosefs-chunkserver moosefs-client moosefs-cli)
@@ -301,20 +305,20 @@ install_packages() {
 }
 
 main() {
-  local packages=() files=() list_only=false option
+  local packages=() files=() tools=() list_only=false option
   if [[ $# == 2 && $1 == --sources ]]; then
     possible_sources "$2"
     exit 0
   fi
   for option in "$@"; do
     case $option in
-      --build) packages+=("${build_packages[@]}") ;;
-      --package) packages+=("${package_packages[@]}") ;;
+      --build) packages+=("${build_packages[@]}") tools+=(gcc cmake) ;;
+      --package) packages+=("${package_packages[@]}") tools+=(cmake) ;;
       --portable) packages+=("${portable_packages[@]}") ;;
       --run) packages+=("${run_packages[@]}") ;;
       --quick) packages+=("${quick_packages[@]}") ;;
-      --check) packages+=("${check_packages[@]}") ;;
-      --test) packages+=("${test_packages[@]}") ;;
+      --check) packages+=("${check_packages[@]}") tools+=(node) ;;
+      --test) packages+=("${test_packages[@]}") tools+=(cmake node) ;;
       --databases) packages+=("${database_packages[@]}") ;;
       --csi) packages+=("${csi_packages[@]}") ;;
       --kubernetes) packages+=("${kubernetes_packages[@]}") ;;
@@ -329,6 +333,7 @@ main() {
   done
   if [[ ${#packages[@]} == 0 && ${#files[@]} == 0 ]]; then
     packages=("${build_packages[@]}" "${run_packages[@]}" "${check_packages[@]}" "${test_packages[@]}")
+    tools=(gcc cmake node)
   fi
   mapfile -t packages < <(printf '%s\n' "${packages[@]}" | sed '/^$/d' | sort -u)
   if $list_only; then
@@ -342,12 +347,13 @@ main() {
   missing+=("${files[@]}")
   if [ ${#missing[@]} = 0 ]; then
     say "all ${#packages[@]} packages are installed"
-    exit 0
+  else
+    install_packages "${missing[@]}"
+    mapfile -t missing < <(missing_packages "${packages[@]}")
+    [ ${#missing[@]} = 0 ] || fail "still missing after the installation: ${missing[*]}"
+    say "done"
   fi
-  install_packages "${missing[@]}"
-  mapfile -t missing < <(missing_packages "${packages[@]}")
-  [ ${#missing[@]} = 0 ] || fail "still missing after the installation: ${missing[*]}"
-  say "done"
+  [ ${#tools[@]} = 0 ] || "$(dirname "${BASH_SOURCE[0]}")/install-toolchain.sh" "${tools[@]}"
 }
 
 main "$@"

@@ -10,10 +10,12 @@
 #
 # The cluster belongs to the user who runs this script, also with sudo. The script itself calls sudo where it needs root.
 #
-# On systems other than Debian 12 and 13, it builds in a Debian container, and installs no packages on the host:
+# A build on the host needs Debian 12 or 13, with GCC 16 and CMake 4.4, or with micromamba to get them. Otherwise the
+# script builds in a Debian container, and installs no packages on the host:
 #
 #   CAIRN_ENGINE        podman or docker (default: the first that works)
 #   CAIRN_BUILD_BASE    the image to start from (default: Debian's official image debian:12-slim)
+#   CAIRN_MICROMAMBA    an image with /bin/micromamba, which gets GCC and CMake (default: its makers' mambaorg/micromamba:2)
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 mountpoint=/mnt/cairn
@@ -42,8 +44,10 @@ mountpoint=$(realpath -ms "$mountpoint")
 
 # Derived systems, such as Linux Mint, name the release of their base.
 is_release() { grep -Eqs "^(VERSION|UBUNTU|DEBIAN)_CODENAME=\"?($1)\"?\$" /etc/os-release; }
-# A build on the host needs apt, clang 19 and libraft 0.22.1. Later releases of Ubuntu may have them, but are not tested.
+# A build on the host needs apt, lld 22 and libraft 0.22.1. Later releases of Ubuntu may have them, but are not tested.
 if ! command -v apt-get >/dev/null || is_release 'buster|bullseye|bionic|focal|jammy|noble|oracular'; then
+  in_container=true
+elif [ -n "$(installed_engines)" ] && ! "$here/deploy/install-toolchain.sh" --possible gcc cmake; then
   in_container=true
 elif is_release 'bookworm|trixie' || [ -e "$here/build/release/CMakeCache.txt" ] || [ -z "$(installed_engines)" ]; then
   in_container=false
@@ -111,7 +115,9 @@ else
   step "Installing packages"
   "$here/deploy/install-deps.sh" --build --run
   step "Building Cairn"
-  $build_as cmake -S "$here" --preset release >/dev/null || fail "cmake failed; for its output run 'cmake --preset release' in $here"
+  # The build directory of an earlier release remembers another compiler.
+  $build_as cmake -S "$here" --preset release &>/dev/null || $build_as cmake -S "$here" --preset release --fresh >/dev/null ||
+    fail "cmake failed; for its output run 'cmake --preset release' in $here"
   $build_as "$here/deploy/build-with-progress.sh" "$here/build/release" cairn cairn-master cairn-chunkserver
 fi
 cairn=$here/build/release/bin/cairn

@@ -321,7 +321,7 @@ summarize() {
     if [ -d "$results/$name" ]; then
       ran=true
       printf '\n== %s: summary\n' "$name"
-      sed -n '/^Repeating /p; /tests passed, /p; /^The following tests/,/^$/p' "$results/$name.log"
+      sed -n '/^Repeating /p; /% tests passed/p; /^The following tests/,/^$/p' "$results/$name.log"
       sed -n '/^failed:$/,/^$/p' "$results/$name.log"  # one line with the reason for each
       [ ! -e "$results/$name/flaky" ] || grep -av '^FLAKY: ' "$results/$name/flaky"
     elif [ "$status" != 0 ]; then

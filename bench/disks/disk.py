@@ -21,7 +21,7 @@ def build_server() -> None:
     SERVER.parent.mkdir(parents=True, exist_ok=True)
     flags = run("pkg-config", "--cflags", "--libs", "fuse3").split()
     new = SERVER.with_suffix(f".{os.getpid()}")  # another run may be using the program
-    run("clang++-19", "-std=c++20", "-O2", f"-I{ROOT}", Path(__file__).with_name("disk_server.cc"), *flags, "-o", new)
+    run("g++", "-std=c++20", "-O2", f"-I{ROOT}", Path(__file__).with_name("disk_server.cc"), *flags, "-o", new)
     new.replace(SERVER)
 
 

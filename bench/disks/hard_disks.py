@@ -7,7 +7,7 @@
 Most figures are the busy time of all disks together, so lower is better. The unit x is a multiple of the time to
 transfer the data. bench/README.md has the method and the caveats.
 
-Needs root, clang++-19, libfuse3-dev, iproute2, and for each job three loop devices and 5 GB in $TMPDIR.
+Needs root, g++, libfuse3-dev, iproute2, and for each job three loop devices and 5 GB in $TMPDIR.
 Exit status: 1 if a group failed or the run was interrupted."""
 
 import argparse
@@ -27,7 +27,7 @@ from meter import Row
 from systems import SYSTEMS, Options
 from workloads import CAIRN_ONLY, GROUPS, INDEX_MEASURED_FILES, INDEX_WARM_UP_FILES
 
-TOOLS = ["clang++-19", "pkg-config", "mkfs.ext4", "losetup", "unshare", "ip"]
+TOOLS = ["g++", "pkg-config", "mkfs.ext4", "losetup", "unshare", "ip"]
 
 
 class Run:

@@ -1,4 +1,4 @@
-# cairn_capnp() links this: Cap'n Proto 0.9.2 needs this header before all others to compile with clang.
+# cairn_capnp() links this: Cap'n Proto 0.9.2 needs this header before all others to compile as C++23.
 add_library(cairn_kj_fix STATIC kj_fix.cc)
 target_include_directories(cairn_kj_fix PUBLIC "${PROJECT_SOURCE_DIR}")
 target_compile_options(cairn_kj_fix PUBLIC

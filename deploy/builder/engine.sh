@@ -4,6 +4,7 @@
 
 builder_image=localhost/cairn-builder
 builder_base=${CAIRN_BUILD_BASE:-docker.io/library/debian:12-slim}
+builder_micromamba=${CAIRN_MICROMAMBA:-docker.io/mambaorg/micromamba:2}
 engine=()  # the command, set by choose_engine
 
 installed_engines() {
@@ -45,7 +46,7 @@ choose_engine() {
 # prepare_image CLONE: needs the network only if the image is missing or outdated.
 prepare_image() {
   local deploy=$1/deploy inputs proxies=()
-  inputs=$(cat - "$deploy/builder/Containerfile" "$deploy/install-deps.sh" <<<"$builder_base" | sha256sum | cut -c1-16)
+  inputs=$(cat - "$deploy/builder/Containerfile" "$deploy"/install-{deps,toolchain}.sh <<<"$builder_base" | sha256sum | cut -c1-16)
   if [[ $("${engine[@]}" image inspect "$builder_image" 2>/dev/null) == *"$inputs"* ]]; then
     echo "The image $builder_image is up to date."
     return
@@ -54,8 +55,9 @@ prepare_image() {
   if [ "${engine[-1]}" = docker ]; then proxies=("${proxy_variables[@]/#/--build-arg=}"); fi
   # The host's network needs no further program, and reaches the same proxies and name servers as the user.
   "${engine[@]}" build --no-cache --force-rm --network host "${proxies[@]}" --build-arg "BASE=$builder_base" \
+    --build-arg "MICROMAMBA=$builder_micromamba" \
     --label "cairn.inputs=$inputs" --tag "$builder_image" --file "$deploy/builder/Containerfile" "$deploy" ||
-    fail "${engine[-1]} could not build the image, which needs $builder_base and Debian's packages.
+    fail "${engine[-1]} could not build the image, which needs $builder_base, $builder_micromamba, and packages of Debian and conda-forge.
   See 'Quick start in a container' in docs/local.md."
 }
 

@@ -33,7 +33,9 @@ if ! flock --nonblock $lock; then
 fi
 export HOME=/tmp CCACHE_DIR=$work/ccache CAIRN_HOST_LOADER=$1/lib/ld.so
 
-cmake -S /source --preset release -DCAIRN_TESTS=OFF -DCMAKE_PROJECT_INCLUDE=/source/deploy/builder/for_host.cmake >/dev/null
+configure=(cmake -S /source --preset release -DCAIRN_TESTS=OFF -DCMAKE_PROJECT_INCLUDE=/source/deploy/builder/for_host.cmake)
+# The build directory of an earlier release remembers another compiler.
+"${configure[@]}" &>/dev/null || "${configure[@]}" --fresh >/dev/null
 /source/deploy/build-with-progress.sh $build "${programs[@]}"
 
 publish /usr/bin/ld.so /out/lib/ld.so

@@ -17,7 +17,7 @@ from cache import cached
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 GLIBC = "2.28"
-GCC = "12"
+GCC = "16"
 PROCESSORS = {"amd64": "x86_64", "arm64": "aarch64"}
 CONDA_PLATFORMS = {"amd64": "linux-64", "arm64": "linux-aarch64"}
 OWN_SOURCES = ("old_glibc.c", "static_openssl.c")
@@ -26,7 +26,7 @@ OWN_SOURCES = ("old_glibc.c", "static_openssl.c")
 def linked_packages() -> list[str]:
     """Debian's packages whose code gets into the programs."""
     needed = subprocess.check_output([ROOT / "deploy/install-deps.sh", "--build", "--list"], text=True).split()
-    return [name for name in needed if name.endswith("-dev")] + [f"libstdc++-{GCC}-dev", f"libgcc-{GCC}-dev"]
+    return [name for name in needed if name.endswith("-dev") and name != "libc6-dev"]
 
 
 def installed_versions() -> dict[str, str]:
@@ -41,6 +41,8 @@ class Libraries:
         self.triplet = f"{self.processor}-linux-gnu"
         self.folder = folder
         self.glibc = self.folder / "conda" / f"{self.processor}-conda-linux-gnu" / "sysroot"
+        # conda-forge builds GCC's libraries for an old glibc.
+        self.gcc = self.folder / "conda/lib/gcc" / f"{self.processor}-conda-linux-gnu"
         # The system whose headers the compiler uses.
         self.debian = Path("/") if arch == "amd64" else self.folder / "debian"
         self.built = self.folder / "lib"
@@ -56,11 +58,16 @@ class Libraries:
         return own if own.exists() else self.debian / "usr/lib" / self.triplet / f"lib{name.replace('jemalloc', 'jemalloc_pic')}.a"
 
     def compiler(self, language: str = "clang") -> list[str]:
-        return [f"{language}-19", f"--target={self.triplet}", f"--sysroot={self.debian}", "-O2", "-fPIC"]
+        """Unlike GCC, one clang compiles for both processors."""
+        return [f"{language}-22", f"--target={self.triplet}", f"--sysroot={self.debian}", f"--gcc-install-dir={self.gcc_directory()}", "-O2", "-fPIC"]
+
+    def gcc_directory(self) -> Path:
+        """It has libstdc++ and its headers. Its name is GCC's version."""
+        return next(self.gcc.glob(f"{GCC}.*"))
 
     def build(self) -> None:
         self.built.mkdir()
-        print(f"fetching glibc {GLIBC} and Debian's libraries for {self.arch}", file=sys.stderr)
+        print(f"fetching glibc {GLIBC}, libstdc++ and Debian's libraries for {self.arch}", file=sys.stderr)
         self.fetch()
         self.build_isal()
         self.build_prometheus()
@@ -72,13 +79,16 @@ class Libraries:
             shutil.rmtree(lists)
 
     def fetch(self) -> None:
+        platform = CONDA_PLATFORMS[self.arch]
+        # Only libstdcxx has the licence.
+        packages = [f"sysroot_{platform}={GLIBC}", f"libstdcxx-devel_{platform}={GCC}", f"libgcc-devel_{platform}={GCC}", f"libstdcxx={GCC}"]
         subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", self.folder / "conda", "--override-channels",
-                        "--channel", "conda-forge", f"sysroot_{CONDA_PLATFORMS[self.arch]}={GLIBC}"], check=True)
+                        "--channel", "conda-forge", *packages], check=True)
         versions = installed_versions()
         if self.arch != "amd64":
             wanted = [name.replace("libraft-dev", "libraft-dev/bookworm-backports") for name in versions]
             mirror = Mirror(self.folder / "apt", self.arch, backports=True)
-            unpacked = mirror.unpack([*wanted, "libraft0/bookworm-backports", "libgmock-dev"], self.debian)
+            unpacked = mirror.unpack([*wanted, "libraft0/bookworm-backports", "libgmock-dev", "libc6-dev", "libgcc-s1"], self.debian)
             versions = {name: unpacked[name] for name in versions}
         (self.folder / "versions.json").write_text(json.dumps(versions))
         self.sources.mkdir()
@@ -97,7 +107,7 @@ class Libraries:
             for path in source.glob("erasure_code/aarch64/*.S"):
                 path.write_text(re.sub(r"ldr\s+(\w+), =const_tbl", r"adrp \1, const_tbl; add \1, \1, :lo12:const_tbl", path.read_text()))
         options = ["units=crc erasure_code", "have_threads=n", f"host_cpu={self.processor}", f"CC={' '.join(compiler)}"]
-        subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "-f", "Makefile.unx", *options, "AR=llvm-ar-19", "STRIP_LIB=true", "lib"],
+        subprocess.run(["make", "-s", f"-j{os.cpu_count()}", "-f", "Makefile.unx", *options, "AR=llvm-ar-22", "STRIP_LIB=true", "lib"],
                        cwd=source, stdout=subprocess.DEVNULL, check=True)
         shutil.copy(source / "bin" / "isa-l.a", self.built / "libisal.a")
 
@@ -107,7 +117,7 @@ class Libraries:
         batch = core / "all.cc"
         batch.write_text("".join(f'#include "{path}"\n' for path in sorted((core / "src").rglob("*.cc"))))
         subprocess.run([*self.compiler("clang++"), "-w", "-c", batch], cwd=core, check=True)
-        subprocess.run(["llvm-ar-19", "rcs", self.built / "libprometheus-cpp-core.a", core / "all.o"], check=True)
+        subprocess.run(["llvm-ar-22", "rcs", self.built / "libprometheus-cpp-core.a", core / "all.o"], check=True)
 
 
 def prepare(arch: str) -> Libraries:

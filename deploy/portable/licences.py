@@ -10,8 +10,8 @@ from libraries import ROOT, Libraries
 
 COMMON = Path("/usr/share/common-licenses")
 NOTICE = """\
-Cairn's programs contain these libraries, from Debian 12. This directory has the copyright notice of each. Licence texts
-that the notices locate in /usr/share/common-licenses are in common-licenses here.
+Cairn's programs contain these libraries: libstdc++ from conda-forge, and the others from Debian 12. This directory has
+the notice of each. Licence texts that the notices locate in /usr/share/common-licenses are in common-licenses here.
 
 {table}
 libfuse is under the LGPL 2.1, so you may change it and link the programs again. The file {sources} of this
@@ -29,6 +29,9 @@ def write_notices(libraries: Libraries, folder: Path, sources: str) -> None:
         for name in re.findall(r"common-licenses/([\w.-]*\w)", notice):
             if (COMMON / name).exists():
                 shutil.copy(COMMON / name, folder / COMMON.name)
+    shutil.copy(libraries.folder / "conda/share/licenses/libstdc++/RUNTIME.LIBRARY.EXCEPTION", folder / "libstdc++.txt")
+    shutil.copy(COMMON / "GPL-3", folder / COMMON.name)
+    versions["libstdc++"] = libraries.gcc_directory().name
     table = "".join(f"  {package.removesuffix('-dev'):20} {version}\n" for package, version in sorted(versions.items()))
     (folder / "README.txt").write_text(NOTICE.format(table=table, sources=sources))
 

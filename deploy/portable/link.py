@@ -6,7 +6,7 @@ import shlex
 import subprocess
 from pathlib import Path
 
-from libraries import GCC, GLIBC, Libraries
+from libraries import GLIBC, Libraries
 
 ALLOWED_LIBRARY = re.compile(r"lib(c|m|dl|rt|pthread|gcc_s)\.so\.\d|ld-linux-[\w-]+\.so\.\d")
 NEWEST_VERSIONS = {"GLIBC": GLIBC, "GCC": "7.0.0"}  # as on RHEL 8
@@ -27,9 +27,9 @@ def link(build: Path, program: str, libraries: Libraries, output: Path) -> None:
 
     glibc = libraries.glibc
     command = [*map(static, build_command(build, program)), *map(str, sorted(libraries.built.glob("*.o"))), "-o", str(output),
-               f"--sysroot={glibc}", f"--gcc-install-dir={libraries.debian / 'usr/lib/gcc' / libraries.triplet / GCC}",
-               f"-B{glibc}/usr/lib64", f"-L{glibc}/usr/lib64", f"-L{glibc}/lib64", f"-L{libraries.built}",
-               "-static-libstdc++", "-lpthread", "-ldl", "-lrt", "-Wl,--gc-sections,--build-id,-z,noexecstack",
+               f"--sysroot={glibc}", f"-B{glibc}/usr/lib64", f"-L{glibc}/usr/lib64", f"-L{glibc}/lib64",
+               f"-L{libraries.built}", f"-L{libraries.gcc_directory()}",
+               "-lpthread", "-ldl", "-lrt", "-Wl,--gc-sections,-z,noexecstack",
                "-Wl,--allow-shlib-undefined"]  # this machine's libgcc_s needs a later glibc
     subprocess.run(command, cwd=build, check=True)
     check_needs(output)
@@ -41,8 +41,9 @@ def numbers(version: str) -> list[int]:
 
 def check_needs(program: Path) -> None:
     """Ends the build if the program would not start on the oldest system."""
-    headers = subprocess.check_output(["llvm-objdump-19", "--private-headers", program], text=True)
+    headers = subprocess.check_output(["llvm-objdump-22", "--private-headers", program], text=True)
     too_much = [name for name in re.findall(r"NEEDED +(\S+)", headers) if not ALLOWED_LIBRARY.fullmatch(name)]
+    too_much += re.findall(r"R(?:UN)?PATH +\S+", headers)
     too_much += [f"{kind}_{version}" for kind, version in re.findall(r"\b(GLIBC|GCC)_([\d.]+)", headers)
                  if numbers(version) > numbers(NEWEST_VERSIONS[kind])]
     if too_much:

@@ -36,7 +36,7 @@ def runnable(programs: Path, libraries: Libraries, work: Path) -> Path:
 def fill_tree(build: Path, linked: Path, programs: Path, tree: Path) -> None:
     subprocess.run([ROOT / "deploy/install-tree.sh", build, tree, programs], check=True)
     for name in PROGRAMS:
-        subprocess.run(["llvm-strip-19", "-o", tree / "bin" / name, linked / name], check=True)
+        subprocess.run(["llvm-strip-22", "-o", tree / "bin" / name, linked / name], check=True)
     # The systemd of Debian 11, Ubuntu 22.04 and RHEL 8 refuses this line, so cairn.postinst creates the directory.
     rules = tree / "lib/tmpfiles.d/cairn.conf"
     rules.write_text(re.sub(r"(?m)^(?=d /etc/cairn/tls )", "# ", rules.read_text()))
@@ -51,7 +51,8 @@ def pack_archive(tree: Path, version: str, archive: Path) -> None:
         shutil.copyfile(script, top / "lib/cairn" / script.name)
     for unit in (top / "lib/systemd/system").glob("cairn-*"):
         unit.write_text(unit.read_text().replace("file:/usr/share/", "file:/usr/local/share/"))
-    subprocess.run(["tar", "--create", "--gzip", "--sort=name", "--owner=root:0", "--group=root:0", "--file", archive, top.name], cwd=top.parent, check=True)
+    compress = "--use-compress-program=libdeflate-gzip -10"  # gzip's format, but 4 % smaller
+    subprocess.run(["tar", "--create", compress, "--sort=name", "--owner=root:0", "--group=root:0", "--file", archive, top.name], cwd=top.parent, check=True)
 
 
 def pack_debs(tree: Path, version: str, revision: str, arch: str, out: Path) -> None:

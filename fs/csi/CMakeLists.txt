@@ -18,6 +18,7 @@ list(REMOVE_DUPLICATES archives)
 list(REMOVE_ITEM archives ssl crypto z m rt dl pthread atomic)
 cairn_archives(grpc::static ARCHIVES ${archives})
 target_link_libraries(grpc::static INTERFACE OpenSSL::SSL z)
+target_compile_options(grpc::static INTERFACE -Wno-cpp)  # Abseil includes <ciso646>, which has a #warning
 
 set(generated)
 foreach(schema csi registration)

@@ -8,13 +8,13 @@
 // Memory ownership follows libraft 0.22.1; later versions of the core copy more.
 #include <raft.h>
 
-_Static_assert(CAIRN_RAFT_COMMAND == RAFT_COMMAND && CAIRN_RAFT_BARRIER == RAFT_BARRIER &&
-                   CAIRN_RAFT_CHANGE == RAFT_CHANGE,
+static_assert((int)CAIRN_RAFT_COMMAND == RAFT_COMMAND && (int)CAIRN_RAFT_BARRIER == RAFT_BARRIER &&
+                   (int)CAIRN_RAFT_CHANGE == RAFT_CHANGE,
                "entry types");
-_Static_assert(CAIRN_RAFT_FOLLOWER == RAFT_FOLLOWER && CAIRN_RAFT_LEADER == RAFT_LEADER, "states");
-_Static_assert(CAIRN_RAFT_STANDBY == RAFT_STANDBY && CAIRN_RAFT_VOTER == RAFT_VOTER && CAIRN_RAFT_SPARE == RAFT_SPARE,
+static_assert((int)CAIRN_RAFT_FOLLOWER == RAFT_FOLLOWER && (int)CAIRN_RAFT_LEADER == RAFT_LEADER, "states");
+static_assert((int)CAIRN_RAFT_STANDBY == RAFT_STANDBY && (int)CAIRN_RAFT_VOTER == RAFT_VOTER && (int)CAIRN_RAFT_SPARE == RAFT_SPARE,
                "roles");
-_Static_assert((int)CAIRN_RAFT_NOT_LEADER == RAFT_NOTLEADER && (int)CAIRN_RAFT_NO_SPACE == RAFT_NOSPACE &&
+static_assert((int)CAIRN_RAFT_NOT_LEADER == RAFT_NOTLEADER && (int)CAIRN_RAFT_NO_SPACE == RAFT_NOSPACE &&
                    (int)CAIRN_RAFT_BAD_ID == RAFT_BADID && (int)CAIRN_RAFT_CANNOT_CHANGE == RAFT_CANTCHANGE,
                "errors");
 

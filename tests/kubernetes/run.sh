@@ -29,7 +29,7 @@ git -C "$root" archive "$old_chart:deploy/helm/cairn" | tar -x -C "$lab/old" ||
 CAIRN_BUILD_DIR=$build /usr/bin/python3 "$root/tests/kubernetes/build_image.py" "$lab/cairn.tar"
 cp "$build/tests/libwhole_ids.so" "$lab"
 for program in "$build/bin/cairn" "$build/tests/steady_writer"; do
-  llvm-strip-19 --strip-debug -o "$lab/bin/${program##*/}" "$program"
+  llvm-strip-22 --strip-debug -o "$lab/bin/${program##*/}" "$program"
 done
 if [ -n "${CAIRN_SIDECARS:-}" ]; then cp -rL "$CAIRN_SIDECARS" "$lab/sidecars"; fi
 chmod -R a+rX "$lab"

@@ -1,6 +1,5 @@
 """The table tests/costs.txt, and the measurements that it is made from. All times are processor seconds."""
 
-import csv
 import dataclasses
 import json
 import re
@@ -92,9 +91,13 @@ def objects(builds: Path, preset: str) -> dict[str, Item]:
 
 def measured_objects(build: Path, items: dict[str, Item]) -> dict[Item, float]:
     """The latest time of each object that was compiled in this directory. An object from ccache has none."""
-    log = build / "compile-times.csv"
-    rows = csv.reader(log.read_text().splitlines() if log.exists() else [])
-    return {items[row[1]]: int(row[2]) / 1e6 for row in rows if len(row) == 5 and row[1] in items}
+    log = build / "compile-times.txt"
+    rows = log.read_text(errors="replace") if log.exists() else ""
+    seconds: dict[str, float] = {}
+    # GCC writes a line for the compiler, and then one for the assembler: user time, system time, and the command.
+    for user, system, compiled, assembled in re.findall(r"^(\S+) (\S+) (?:cc1\S* .*-MT (\S+)|as .*-o (\S+)) ", rows, re.M):
+        seconds[compiled or assembled] = float(user) + float(system) + seconds.get(assembled, 0)
+    return {items[path]: spent for path, spent in seconds.items() if path in items}
 
 
 def measured_tests(results: Path, items: set[Item], status: int = 0) -> dict[Item, float]:

@@ -16,7 +16,7 @@ import sys
 from pathlib import Path
 
 # These files decide how all tests are built and run.
-AFFECT_EVERYTHING = ("CMakePresets.json", "cmake", "deploy/install-deps.sh", "tests/run.sh", "tests/runner")
+AFFECT_EVERYTHING = ("CMakePresets.json", "cmake", "deploy/install-deps.sh", "deploy/install-toolchain.sh", "tests/run.sh", "tests/runner")
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
 IMPORT = re.compile(r"^\s*(?:from|import)\s+(\w+)", re.MULTILINE)
 SUPPORT_IMPORT = re.compile(r"^\s*from support(?:\.| import )(\w+)", re.MULTILINE)

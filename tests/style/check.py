@@ -26,8 +26,8 @@ import phrases
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 NEW_FOR_SECONDS = 24 * 3600
 HUNK = re.compile(r"@@ -\S+ \+(\d+)(?:,(\d+))? @@")
-TOOLS_OF_PART = {"format": ["clang-format-19"], "python": ["flake8", "mypy"], "shell": ["shellcheck"], "javascript": ["eslint", "tsc"],
-                 "text": [], "includes": ["clang++-19"], "tidy": ["clang-tidy-19"]}
+TOOLS_OF_PART = {"format": ["clang-format-22"], "python": ["flake8", "mypy"], "shell": ["shellcheck"], "javascript": ["eslint", "tsc"],
+                 "text": [], "includes": [], "tidy": ["clang-tidy-22"]}
 FINDING = re.compile(r"(?:\./)?([^:\s][^:]*):(\d+):")
 
 
@@ -81,7 +81,7 @@ class Check:
         def formatted(path: str) -> str:
             numbers = self.lines[path]
             ranges = zip(sorted(n for n in numbers if n - 1 not in numbers), sorted(n for n in numbers if n + 1 not in numbers))
-            command = ["clang-format-19", *(f"--lines={first}:{last}" for first, last in ranges), path]
+            command = ["clang-format-22", *(f"--lines={first}:{last}" for first, last in ranges), path]
             return subprocess.check_output(command, cwd=ROOT, text=True)
 
         files = [path for path in self.files(".cc", ".h") if self.lines[path]]
@@ -155,7 +155,8 @@ class Check:
             if entry is None:
                 return ""
             options = re.findall(r"(?<= )(?:-std=\S+|-[DI]\S+|-isystem \S+)", entry["command"])
-            done = subprocess.run(["clang++-19", "-fsyntax-only", "-w", *shlex.split(" ".join(options)), str(ROOT / path)], cwd=entry["directory"],
+            compiler = shlex.split(entry["command"])[0]
+            done = subprocess.run([compiler, "-fsyntax-only", "-w", *shlex.split(" ".join(options)), str(ROOT / path)], cwd=entry["directory"],
                                   capture_output=True, text=True, errors="replace", check=False)
             errors = [line for line in done.stderr.splitlines() if "error: " in line]
             return f"{path}: does not compile alone: {errors[0].replace(f'{ROOT}/', '')}" if errors else ""
@@ -165,7 +166,7 @@ class Check:
     def tidy(self) -> None:
         """Only prints hints, because there is no time for all files. The analyzer takes half a minute per file, so
         run it by hand (docs/internals/testing.md)."""
-        for told in self.newest_first("clang-tidy", lambda path: run("clang-tidy-19", "-quiet", "-p", self.build, "--checks=-clang-analyzer-*", path)):
+        for told in self.newest_first("clang-tidy", lambda path: run("clang-tidy-22", "-quiet", "-p", self.build, "--checks=-clang-analyzer-*", path)):
             self.take(told, self.hints)
 
 

@@ -37,7 +37,8 @@ cairn_library(listed_tree SOURCES listed_tree.cc DEPS cairn::master_changes cair
 
 # main() of the GoogleTest programs.
 add_library(cairn_test_main STATIC test_main.cc)
-target_compile_options(cairn_test_main PRIVATE -O0)
+# GCC takes the `else` inside EXPECT_EQ for an ambiguous one after `if (...)`.
+target_compile_options(cairn_test_main PRIVATE -O0 INTERFACE -Wno-dangling-else)
 target_link_libraries(cairn_test_main PUBLIC GTest::gmock PRIVATE cairn_warnings)
 
 # release/guest.py compiles this for each guest. The target gives clang-tidy its options.

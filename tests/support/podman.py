@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 from local_cluster import run
-from support.hosts import INSTALL_PATIENCE, SOURCE, Network, fresh_system, package_folder
+from support.hosts import INSTALL_PATIENCE, SOURCE, Network, NotHere, fresh_system, package_folder
 
 CONTAINER = os.path.join(SOURCE, "deploy", "container")
 # Debian's podman sets limits that only a fully privileged root may raise.
@@ -54,6 +54,16 @@ class Podman:
         self.network.wait()
 
 
+def pack_builder_base(release, archive, *tar_options):
+    """A fresh Debian that can also stand in for micromamba's image. It trusts the authorities that this machine's
+    administrator has added, as a proxy may need."""
+    if not shutil.which("micromamba"):
+        raise NotHere("a build in a container needs micromamba")
+    run(["tar", "-C", fresh_system(release), *tar_options, "-cf", archive, "."])
+    run(["tar", "-C", os.path.dirname(shutil.which("micromamba")), "--dereference", "--transform=s|^|./usr/bin/|", "-rf", archive, "micromamba"])
+    run(["tar", "-C", "/", "--ignore-failed-read", "-rf", archive, "./usr/local/share/ca-certificates"])
+
+
 def build_image(podman, release="bookworm", compiled=False):
     """localhost/cairn, on a fresh Debian. Takes the programs of the build directory, unless the image is `compiled`."""
     tree, options = SOURCE, []
@@ -61,12 +71,17 @@ def build_image(podman, release="bookworm", compiled=False):
         tree, options = f"{podman.folder}/tree", ["--build-arg", "PACKAGES=prebuilt"]
         shutil.copytree(package_folder(), f"{tree}/build/packages", copy_function=os.link)
         shutil.copytree(CONTAINER, f"{tree}/deploy/container")
-        for name in (".dockerignore", "deploy/install-deps.sh"):
+        for name in (".dockerignore", "deploy/install-deps.sh", "deploy/install-toolchain.sh"):
             shutil.copy(f"{SOURCE}/{name}", f"{tree}/{name}")
     # Without documents, like Debian's slim images.
-    run(["tar", "-C", fresh_system(release), "--exclude=./usr/share/doc/*", "--exclude=./usr/share/man/*.gz", "-cf", f"{podman.folder}/base.tar", "."])
+    slim = ["--exclude=./usr/share/doc/*", "--exclude=./usr/share/man/*.gz"]
+    if compiled:
+        pack_builder_base(release, f"{podman.folder}/base.tar", *slim)
+    else:
+        run(["tar", "-C", fresh_system(release), *slim, "-cf", f"{podman.folder}/base.tar", "."])
     podman("import", "--quiet", f"{podman.folder}/base.tar", "localhost/base")
     os.unlink(f"{podman.folder}/base.tar")
     # With this machine's network, because the packages come from its mirror.
     run(["podman", "build", "--quiet", "--layers=false", "--network", "host", "--build-arg", "BASE=localhost/base", *options,
+         "--build-arg", "MICROMAMBA=localhost/base",
          "--tag", "localhost/cairn", "--file", f"{tree}/deploy/container/Containerfile", tree], (3 if compiled else 1) * INSTALL_PATIENCE, env=podman.env)

@@ -138,7 +138,7 @@ def cmake_builds(folder):
         "add_executable(program main.cc)\ntarget_link_libraries(program parts)\n")
     for generator in ("Ninja", "Unix Makefiles"):
         build = f"{folder}/{generator.split()[-1]}"
-        run(["cmake", "-S", f"{folder}/source", "-B", build, "-G", generator, "-DCMAKE_CXX_COMPILER=clang++-19"])
+        run(["cmake", "-S", f"{folder}/source", "-B", build, "-G", generator, "-DCMAKE_CXX_COMPILER=g++"])
         run(["cmake", "--build", build, "-j4"])
         assert run([f"{build}/program"]).stdout == "276\n"
     assert "no work to do" in run(["cmake", "--build", f"{folder}/Ninja"]).stdout

@@ -14,8 +14,10 @@ from pathlib import Path
 
 from local_cluster import run, wait_for
 from support.hosts import ALONE, BUILD, INSTALL_PATIENCE, PATH, SOURCE, Layer, NotHere, fresh_system, hide_other_mounts
+from support.podman import pack_builder_base
 
 BUILD_PATIENCE = 3 * INSTALL_PATIENCE  # with an empty ccache
+IMAGES = ["CAIRN_BUILD_BASE=localhost/base", "CAIRN_MICROMAMBA=localhost/base"]
 # The mirror needs this machine's network. Podman cannot store images on an overlay, so they go to /home.
 BOOT = """
   mount -t overlay overlay -o "$1" "$2"
@@ -97,7 +99,7 @@ class ForeignSystem:
         shutil.copytree(SOURCE, self.home / "alice/my clone", symlinks=True, ignore=shutil.ignore_patterns("build", ".git", ".cache"))
         (self.home / "alice/my clone/build/container").mkdir(parents=True)
         self.as_root("chown -R alice: /home/alice")
-        run(["tar", "-C", fresh_system(), "--exclude=./dev/*", "-cf", self.home / "base.tar", "."])
+        pack_builder_base("bookworm", self.home / "base.tar", "--exclude=./dev/*")
         self.run("podman import --quiet /home/base.tar localhost/base")
 
     def share_compiler_cache(self):
@@ -117,7 +119,7 @@ class ForeignSystem:
         return run(self.enter(0, "HOME=/root", "DEBIAN_FRONTEND=noninteractive", "bash", "-ec", script), INSTALL_PATIENCE).stdout
 
     def command(self, script):
-        return self.enter(1000, "HOME=/home/alice", "XDG_RUNTIME_DIR=/run/user/1000", "CAIRN_BUILD_BASE=localhost/base",
+        return self.enter(1000, "HOME=/home/alice", "XDG_RUNTIME_DIR=/run/user/1000", *IMAGES,
                           "bash", "-ec", f'cd {shlex.quote(self.clone)}; export PATH="$PWD/build/release/bin:$PATH"; {script}')
 
     def run(self, script):
@@ -170,7 +172,7 @@ def the_programs_load_nothing_from_the_host(system):
 def a_second_run_with_sudo_builds_nothing(system):
     files = "stat -c '%n %i %y' build/release/*/* build/container/release/bin/*"
     before = system.run(files)
-    output = system.run("sudo CAIRN_BUILD_BASE=localhost/base deploy/quickstart.sh")
+    output = system.run(f"sudo {shlex.join(IMAGES)} deploy/quickstart.sh")
     assert "is up to date" in output and system.run(files) == before, output
     assert system.run("stat -c %U /mnt/cairn/quickstart") == "alice\n"
 

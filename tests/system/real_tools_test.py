@@ -148,10 +148,10 @@ def a_program_compiles(cluster):
     for value, name in enumerate(names, 1):
         with open(f"{mnt}/{name}.cc", "w") as f:  # the compiler maps only large sources into memory
             f.write('#include "parts.h"\n' + "// padding\n" * 10_000 + f"int {name}() {{ return {value}; }}\n")
-        run(["clang++-19", "-c", f"{name}.cc"], cwd=mnt)
+        run(["g++", "-c", f"{name}.cc"], cwd=mnt)
     run(["ar", "rcs", "lib.a", *(f"{name}.o" for name in names)], cwd=mnt)
     assert len(run(["ar", "t", f"{mnt}/lib.a"]).stdout.split()) == 3
-    run(["clang++-19", "main.cc", "lib.a", "-o", "program"], cwd=mnt)
+    run(["g++", "main.cc", "lib.a", "-o", "program"], cwd=mnt)
     assert run([f"{mnt}/program"], check=False).returncode == 6
 
 

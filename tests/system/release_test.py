@@ -37,7 +37,7 @@ def the_files_are_complete(release, folder):
     with open(f"{release.unpacked}/share/doc/cairn/README.md") as readme:
         assert "](concepts.md)" in readme.read(), "links lead to the installed pages"
     notices = f"{release.unpacked}/share/doc/cairn/licences"
-    assert {"libssl.txt", "libfuse3.txt", "libisal.txt", "libraft.txt", "libjemalloc.txt", "libstdc++-12.txt"} <= set(os.listdir(notices))
+    assert {"libssl.txt", "libfuse3.txt", "libisal.txt", "libraft.txt", "libjemalloc.txt", "libstdc++.txt"} <= set(os.listdir(notices))
     assert {"LGPL-2.1", "GPL-3", "Apache-2.0"} <= set(os.listdir(f"{notices}/common-licenses"))
     with tarfile.open(*release.find("*-source.tar.gz")) as sources:
         names = " ".join(sources.getnames())

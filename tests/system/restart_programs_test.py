@@ -94,7 +94,7 @@ class Compile:
         if number == 0:
             put(f"{root}/main.c", b"int part0(void);\nint main(void) { return part0() < 0; }\n")
             put(f"{root}/Makefile", b"program: $(patsubst %.c,%.o,$(sort $(wildcard *.c)))\n\t$(CC) -o $@ $^\n")
-        run(["make", "CC=clang-19"], cwd=root)
+        run(["make", "CC=gcc"], cwd=root)
         run([f"{root}/program"])
 
     def result(self, root):

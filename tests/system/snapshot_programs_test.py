@@ -121,7 +121,7 @@ def git_and_make_work_while_snapshots_are_taken(cluster):
         return run(["git", "-c", "user.name=Test", "-c", "user.email=test@example.org", *words], cwd=cwd).stdout
 
     def build(directory):
-        run(["make", "-j2", "CC=clang-19"], cwd=directory)
+        run(["make", "-j2", "CC=gcc"], cwd=directory)
         return int(run(["./program"], cwd=directory).stdout)
 
     def commit(number):

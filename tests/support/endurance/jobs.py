@@ -151,7 +151,7 @@ class Build(Job):
             time.sleep(3 * self.rest)  # a compiler is expensive
             self.confirmed.value += 1
             Path(self.directory, "number.c").write_text(f"int number = {self.confirmed.value};\n")
-            self.run(self.directory, "make", "CC=clang-19", "--assume-new=number.c")
+            self.run(self.directory, "make", "CC=gcc", "--assume-new=number.c")
             self.check(self.directory)
             yield
 

@@ -24,7 +24,7 @@ class BuildProgress(SmallProject):
 
     def test_an_error_of_the_compiler_is_shown_and_fails(self):
         self.write("small/small.cc", "int status() { return misspelled; }\n")
-        self.assertIn("undeclared identifier 'misspelled'", self.build(status=1))
+        self.assertRegex(self.build(status=1), "misspelled. was not declared")
 
 
 if __name__ == "__main__":

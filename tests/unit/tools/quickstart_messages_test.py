@@ -56,7 +56,8 @@ class QuickstartMessages(unittest.TestCase):
     def test_the_proxy_reaches_dockers_build_through_sudo(self):
         for name in ("cat", "cut", "sha256sum"):
             (self.directory / name).symlink_to(shutil.which(name))
-        shutil.copy(SOURCE / "deploy/install-deps.sh", self.clone / "deploy")
+        for name in ("install-deps.sh", "install-toolchain.sh"):
+            shutil.copy(SOURCE / "deploy" / name, self.clone / "deploy")
         script = self.clone / "deploy/quickstart.sh"
         script.write_text(script.read_text().replace("/dev/fuse", "/dev/null"))
         self.program("test", "exit 0")

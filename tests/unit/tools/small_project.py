@@ -16,7 +16,7 @@ COSTS = {"quick release build": "cairn_large cairn_small large_test small_test",
          "ci tsan test": "small_test"}
 # Another CMakeLists.txt, with Cairn's own flags, ccache and a precompiled header.
 REAL_RULES = """
-    cmake_minimum_required(VERSION 3.25)
+    cmake_minimum_required(VERSION 4.4)
     project(Small LANGUAGES C CXX)
     set(CAIRN_BATCHES ON)
     set(CAIRN_PRECOMPILE ON)
@@ -34,12 +34,14 @@ REAL_RULES = """
 FILES = {
     ".gitignore": "/build/\n__pycache__/\n",
     "CMakeLists.txt": """
-        cmake_minimum_required(VERSION 3.25)
+        cmake_minimum_required(VERSION 4.4)
         project(Small LANGUAGES CXX)
         set(CAIRN_BATCHES ON)
         set(Python3_EXECUTABLE python3)
         set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-        set(CMAKE_CXX_COMPILER_LAUNCHER env CC_PRINT_PROC_STAT=1 CC_PRINT_PROC_STAT_FILE=compile-times.csv)
+        set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
+        string(APPEND CMAKE_DEPFILE_FLAGS_CXX " -time=compile-times.txt")
+        set(cairn_gcc ON)
         add_library(cairn_warnings INTERFACE)
         include(cmake/CairnBuildTime.cmake)
         include(cmake/CairnTargets.cmake)
@@ -88,9 +90,10 @@ class SmallProject(unittest.TestCase):
         self.addCleanup(shutil.rmtree, self.root, ignore_errors=True)
         # The settings of the run that contains this test must not reach its commands.
         self.environment = {name: value for name, value in os.environ.items() if name != "CI" and not name.startswith(("CAIRN_", "CTEST_"))}
-        self.environment |= {"PATH": f"{self.root}/bin:/usr/bin:{os.environ['PATH']}", "CCACHE_DIR": f"{self.root}/build/cache"}
+        self.environment |= {"PATH": f"{self.root}/bin:{os.environ['PATH']}", "CCACHE_DIR": f"{self.root}/build/cache"}
         for name, text in FILES.items():
             self.write(name, text)
+        (self.root / "bin/python3").symlink_to("/usr/bin/python3")  # another one in PATH may start slowly
         for path in (path for pattern in COPIED for path in SOURCE.glob(pattern)):
             self.write(path.relative_to(SOURCE), path.read_text().replace("-c /dev/fuse", "-c /dev/null"))
         self.run_command("git", "init", "-q")
