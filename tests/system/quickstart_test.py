@@ -144,7 +144,8 @@ def ctrl_c_ends_the_container(system):
     assert script.poll() is None, log.read_text()[-3000:]
     os.killpg(script.pid, signal.SIGINT)
     script.wait(INSTALL_PATIENCE)
-    wait_for("the container to be removed", lambda: not system.run("podman ps --all --quiet 2>/dev/null"))
+    # podman fails if a container disappears during the listing.
+    wait_for("the container to be removed", lambda: not system.run("podman ps --all --quiet 2>/dev/null || echo failed"))
     system.run("test ! -e build/release/bin")
 
 
