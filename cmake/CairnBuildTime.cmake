@@ -125,7 +125,7 @@ set(cairn_tests_headers ${cairn_product_headers} gmock/gmock.h common/sim/sim_wo
 # By default, CMake marks them as system headers. The compiler would neither warn in them, nor notice their changes.
 set(CMAKE_PCH_PROLOGUE "")
 if(cairn_gcc)
-  # Lists them among the dependencies of each source. GCC crashes if it gets this option without -MD.
+  # Lists the precompiled headers among the dependencies of each source. GCC crashes if it gets this option without -MD.
   string(APPEND CMAKE_DEPFILE_FLAGS_CXX " -fpch-deps")
 else()
   # By default, CMake also passes the absolute path of their list, which ccache would compare.

@@ -1,5 +1,5 @@
-# Compiler, linker and flags. Cairn is built with GCC. Clang builds only what GCC cannot: the fuzzers, and the preset
-# arm64. See docs/decisions/070-gcc.md.
+# Compiler, linker and flags. Cairn is built with GCC. Clang builds only the presets fuzz and arm64.
+# See docs/decisions/070-gcc.md.
 set(cairn_compiler "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}")
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16)
   set(cairn_gcc ON)
@@ -55,8 +55,8 @@ find_library(CAIRN_COMPILER_ALLOCATOR jemalloc)
 if(CAIRN_COMPILER_ALLOCATOR)
   list(APPEND cairn_fast_compiler "LD_PRELOAD=${CAIRN_COMPILER_ALLOCATOR}" MALLOC_CONF=thp:always,metadata_thp:always)
 endif()
-# GCC adds its processor time to this file, for the budget (tests/runner/costs.py). Unlike other options, these stay out
-# of compile_commands.json.
+# GCC adds its processor time to this file, for the budget (tests/runner/costs.py). An option in these variables stays
+# out of compile_commands.json, which clang-tidy reads.
 if(cairn_gcc)
   string(APPEND CMAKE_DEPFILE_FLAGS_C " -time=compile-times.txt")
   string(APPEND CMAKE_DEPFILE_FLAGS_CXX " -time=compile-times.txt")
@@ -98,7 +98,7 @@ target_compile_options(cairn_warnings INTERFACE
 if(cairn_gcc)
   target_compile_options(cairn_warnings INTERFACE
     -Wshadow=local  # -Wshadow would also refuse a constructor's parameter that has the name of its member
-    # These guess from optimized code, and are wrong about std::optional, std::variant and std::vector.
+    # These guess from optimized code, and are known for false alarms inside the standard library.
     -Wno-maybe-uninitialized -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread -Wno-free-nonheap-object
     # GCC takes the sources in a batch for headers, and would warn about each coroutine that has a lambda.
     $<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)
