@@ -19,12 +19,7 @@ namespace cairn {
 class CloseReports {
  public:
   CloseReports(World& world, MasterLink& master, Inodes& inodes, const Origins& origins, TaskGroup& tasks)
-      : world_(world),
-        master_(master),
-        inodes_(inodes),
-        origins_(origins),
-        tasks_(tasks),
-        reporting_(world.executor()) {}
+      : master_(master), inodes_(inodes), origins_(origins), tasks_(tasks), reporting_(world.executor()) {}
 
   // Call this when the last handle for writing was closed.
   void closed(Inode& file);
@@ -41,7 +36,6 @@ class CloseReports {
   Task<bool> send(std::vector<InodeId> files, TimePoint deadline);
   void forget(Inode& file);
 
-  World& world_;
   MasterLink& master_;
   Inodes& inodes_;
   const Origins& origins_;
