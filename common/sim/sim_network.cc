@@ -51,10 +51,10 @@ class SimNetwork::ByteQueue {
   bool empty() const { return size() == 0; }
   void append(std::span<const std::byte> bytes) {
     if (head_ > bytes_.size() / 2) {
-      bytes_.erase(bytes_.begin(), bytes_.begin() + static_cast<ptrdiff_t>(head_));
+      bytes_.erase(0, head_);
       head_ = 0;
     }
-    bytes_.insert(bytes_.end(), bytes.begin(), bytes.end());
+    bytes_.append(reinterpret_cast<const char*>(bytes.data()), bytes.size());
   }
   size_t take(std::span<std::byte> out) {
     size_t here = std::min(out.size(), size());
@@ -68,7 +68,7 @@ class SimNetwork::ByteQueue {
   }
 
  private:
-  std::vector<std::byte> bytes_;
+  std::string bytes_;  // when insert() enlarges a vector, libstdc++ 16 moves one byte at a time
   size_t head_ = 0;
 };
 
