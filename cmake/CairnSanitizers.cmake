@@ -43,7 +43,7 @@ if(CAIRN_SANITIZE)
   endif()
   if(CAIRN_SANITIZE STREQUAL "address")
     add_link_options(-fsanitize=undefined)  # for the decoders
-    list(APPEND cairn_sanitize_flags -Oz)
+    list(APPEND cairn_sanitize_flags -Og)
   endif()
   add_compile_options("$<$<BOOL:$<TARGET_PROPERTY:WITH_SANITIZER>>:${cairn_sanitize_flags}>")
 endif()
