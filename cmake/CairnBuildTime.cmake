@@ -9,11 +9,7 @@ else()
 endif()
 
 # The memory that the compiler needs for the largest batch.
-if(CAIRN_SANITIZE)
-  set(cairn_compiler_mib 2500)
-else()
-  set(cairn_compiler_mib 1200)
-endif()
+set(cairn_compiler_mib 2500)
 
 # Runs no more compilers at a time than fit into the memory of the machine, or of its container.
 function(cairn_limit_compilers)
