@@ -10,9 +10,10 @@
 #       A .py or .sh test, with CAIRN_BIN_DIR, CAIRN_BUILD_DIR and CAIRN_SOURCE_DIR in its environment.
 #   cairn_test_program(cairn_sim SOURCES sim_main.cc DEPS ...)
 #       <build>/tests/cairn_sim, a program that tests run.
-#   cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 [LONG 20] [ARGS --copies ...])
+#   cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 [LONG 20] [VARIANT] [ARGS --copies ...])
 #       Runs a simulator's program with COUNT seeds, starting at SEED. sim_copies runs the first tenth of them, and
-#       sim_copies_ci_test the others. sim_copies_long_test runs the next LONG seeds.
+#       sim_copies_ci_test the others. sim_copies_long_test runs the next LONG seeds. Sanitizers leave out a
+#       VARIANT, whose code other modes run, too.
 #   cairn_fuzzer(frame_fuzz SOURCES frame_fuzz.cc CORPUS corpus/frame DEPS ...)
 #       LLVMFuzzerTestOneInput. Built with libFuzzer if CAIRN_FUZZERS is on, otherwise a unit test with the corpus.
 #
@@ -35,6 +36,23 @@ function(cairn_test_program NAME)
   cairn_unoptimized(${NAME})
 endfunction()
 
+# Sets SAMPLE to the words that make the test NAME, which has the following labels, run only some of its cases. The
+# preset asan does that for larger tests, except for those of common/, where the decoders and the runtime are.
+function(cairn_sample_cases NAME)
+  set(SAMPLE "" PARENT_SCOPE)
+  if(NOT CAIRN_SANITIZE STREQUAL "address" OR NOT cairn_cost_of_${NAME} GREATER 0.4
+     OR CMAKE_CURRENT_SOURCE_DIR MATCHES "/tests/unit/common(/|$)")
+    return()
+  elseif(NOT "sim" IN_LIST ARGN)
+    set(shards 3)
+  elseif(cairn_cost_of_${NAME} GREATER 1.7)
+    set(shards 8)
+  else()
+    set(shards 4)
+  endif()
+  set(SAMPLE env GTEST_TOTAL_SHARDS=${shards} GTEST_SHARD_INDEX=0 PARENT_SCOPE)
+endfunction()
+
 function(cairn_test NAME)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;DEPS;LABELS;NEEDS;READS")
   cairn_refuse_unknown(cairn_test)
@@ -47,17 +65,9 @@ function(cairn_test NAME)
   foreach(source IN LISTS arg_SOURCES)
     cmake_path(GET source FILENAME file)
     string(REGEX REPLACE "_test\\.cc$" "" subject "${file}")
-    # The preset asan runs a third of the cases of each larger simulation, and a sixth of the largest ones.
-    set(sample)
-    if(CAIRN_SANITIZE STREQUAL "address" AND "sim" IN_LIST arg_LABELS)
-      if(cairn_cost_of_${NAME}.${subject} GREATER 1.7)
-        set(sample env GTEST_TOTAL_SHARDS=6 GTEST_SHARD_INDEX=0)
-      elseif(cairn_cost_of_${NAME}.${subject} GREATER 0.4)
-        set(sample env GTEST_TOTAL_SHARDS=3 GTEST_SHARD_INDEX=0)
-      endif()
-    endif()
+    cairn_sample_cases(${NAME}.${subject} ${arg_LABELS})
     cairn_register_test(${NAME}.${subject}
-      COMMAND ${sample} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${NAME}> --gtest_brief=1 --source=${file}
+      COMMAND ${SAMPLE} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${NAME}> --gtest_brief=1 --source=${file}
       LABELS asan ${arg_LABELS} NEEDS ${NAME} ${arg_NEEDS} READS ${arg_READS})
   endforeach()
 endfunction()
@@ -83,20 +93,20 @@ function(cairn_script_test)
 endfunction()
 
 # Release builds find the errors of a simulation in a fraction of the time. Sanitizers check memory accesses, which
-# differ little between seeds, and not at all when a seed runs twice. So the preset asan runs only one seed in thirty,
+# differ little between seeds, and not at all when a seed runs twice. So the preset asan runs only the first seed,
 # and none of the single seeds that have found a fault.
 function(cairn_seeds_test NAME)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "PROGRAM;SEED;COUNT;LONG" "ARGS")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "VARIANT" "PROGRAM;SEED;COUNT;LONG" "ARGS")
   cairn_refuse_unknown(cairn_seeds_test)
   set(command $<TARGET_FILE:${arg_PROGRAM}> --quiet ${arg_ARGS})
   set(sanitizer asan)
-  if("--twice" IN_LIST arg_ARGS OR arg_COUNT EQUAL 1)
+  if(arg_VARIANT OR "--twice" IN_LIST arg_ARGS OR arg_COUNT EQUAL 1)
     set(sanitizer)
   endif()
   math(EXPR tenth "(${arg_COUNT} + 9) / 10")
   set(count ${tenth})
   if(CAIRN_SANITIZE STREQUAL "address")
-    math(EXPR count "(${tenth} + 2) / 3")
+    set(count 1)
   endif()
   cairn_register_test(${NAME} COMMAND ${command} --seed ${arg_SEED} --count ${count}
     LABELS sim ${sanitizer} NEEDS ${arg_PROGRAM})

@@ -145,7 +145,7 @@ cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 LONG 20 ARGS --
 # After an upgrade, before 'cairn cluster finalize'.
 cairn_seeds_test(sim_unfinalized_seeds PROGRAM cairn_sim SEED 7006 COUNT 20 ARGS --copies --unfinalized)
 # With one, three and five masters.
-cairn_seeds_test(sim_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 20 LONG 180)
+cairn_seeds_test(sim_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 12 LONG 188)
 # Only trouble that passes.
 cairn_seeds_test(sim_trouble_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 100 ARGS --masters 1 --faults shortage,hang,firewall,rough)
 # Only damaged tables.
@@ -155,14 +155,14 @@ cairn_seeds_test(sim_replaced_copy_seed PROGRAM cairn_sim SEED 49001684 COUNT 1)
 # A survivor is marked as missing just before its version bump is logged.
 cairn_seeds_test(sim_marked_survivor_seed PROGRAM cairn_sim SEED 74000394 COUNT 1)
 # Mounts change names locally.
-cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 30 LONG 120 ARGS --names)
+cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 21 LONG 129 ARGS --names)
 # The power fails while a change waits for the new leader.
 cairn_seeds_test(sim_handed_over_name_seed PROGRAM cairn_sim SEED 50005583 COUNT 1 ARGS --names)
 # Snapshots, clones, trash and quotas.
-cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 10 LONG 90 ARGS --trees)
+cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 6 LONG 94 ARGS --trees)
 # Exports, claims and quotas change while mounts write.
 cairn_seeds_test(sim_rules_seeds PROGRAM cairn_sim SEED 1 COUNT 120 LONG 300 ARGS --trees --rules --masters 1)
-cairn_seeds_test(sim_rules_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 100 ARGS --trees --rules --masters 3)
+cairn_seeds_test(sim_rules_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 100 VARIANT ARGS --trees --rules --masters 3)
 # A move waits for a mount, while its repetition is refused by a new export.
 cairn_seeds_test(sim_refused_move_seed PROGRAM cairn_sim SEED 91004405 COUNT 1 ARGS --trees --rules)
 # A write lease is granted just after its file's directory has moved into another export.
@@ -188,16 +188,16 @@ cairn_seeds_test(sim_lease_in_trash_seed PROGRAM cairn_sim SEED 91004966 COUNT 1
 # A sync of the whole mount failed because of a closed file that had just been replaced.
 cairn_seeds_test(sim_replaced_file_seed PROGRAM cairn_sim SEED 294 COUNT 1 ARGS --trees)
 # Lists of changes: a reader follows the tree; and the whole list is compared with the tree after all kinds of faults.
-cairn_seeds_test(sim_changes_trees_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --trees --changes)
-cairn_seeds_test(sim_changes_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 60 ARGS --names --changes)
-cairn_seeds_test(sim_changes_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 ARGS --kernel --restarts --inotify)
+cairn_seeds_test(sim_changes_trees_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 VARIANT ARGS --trees --changes)
+cairn_seeds_test(sim_changes_seeds PROGRAM cairn_sim SEED 1 COUNT 6 LONG 64 ARGS --names --changes)
+cairn_seeds_test(sim_changes_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 VARIANT ARGS --kernel --restarts --inotify)
 cairn_seeds_test(sim_inotify_seeds PROGRAM cairn_sim SEED 1 COUNT 8 LONG 60 ARGS --kernel --sync-names --inotify)
 # Two clusters and a mirror.
-cairn_seeds_test(sim_mirror_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 90 ARGS --mirror)
+cairn_seeds_test(sim_mirror_seeds PROGRAM cairn_sim SEED 1 COUNT 6 LONG 94 ARGS --mirror)
 # A chunk is open in a dump, and deleted before the import.
 cairn_seeds_test(sim_open_in_dump_seed PROGRAM cairn_sim SEED 79000375 COUNT 1 ARGS --mirror)
 # A mirror without faults.
-cairn_seeds_test(sim_mirror_calm_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 40 ARGS --mirror --faults none)
+cairn_seeds_test(sim_mirror_calm_seeds PROGRAM cairn_sim SEED 1001 COUNT 6 LONG 44 VARIANT ARGS --mirror --faults none)
 # The losses that the data survives, and the stops that the masters allow.
 cairn_seeds_test(sim_survival_seeds PROGRAM cairn_sim SEED 1 COUNT 36 ARGS --survival)
 # Both disks of a chunk are away while its version bump is pending.
@@ -275,7 +275,7 @@ cairn_seeds_test(sim_kernel_store_during_clone_seed PROGRAM cairn_sim SEED 55169
 # The leader dies together with a mount, or while one is cut off or stopped.
 cairn_seeds_test(sim_elections_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --kernel --elections)
 # Their processes die at random messages, and are replaced.
-cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 50 ARGS --kernel --restarts --sync-names --faults none)
+cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 50 VARIANT ARGS --kernel --restarts --sync-names --faults none)
 cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 LONG 30 ARGS --kernel --restarts)
 # The source of a clone loses its chunk while that is being sealed.
 cairn_seeds_test(sim_removed_source_seed PROGRAM cairn_sim SEED 500023 COUNT 1 ARGS --kernel --restarts)
@@ -287,7 +287,7 @@ cairn_seeds_test(sim_silence_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 AR
 cairn_seeds_test(sim_hard_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 100 ARGS --kernel --hard)
 # Pages that a recall writes back wait for more than a minute for chunkservers.
 cairn_seeds_test(sim_hard_recalled_pages_seed PROGRAM cairn_sim SEED 540796 COUNT 1 ARGS --kernel --hard)
-cairn_seeds_test(sim_hard_restarts_seeds PROGRAM cairn_sim SEED 1001 COUNT 5 LONG 40 ARGS --kernel --hard --restarts)
+cairn_seeds_test(sim_hard_restarts_seeds PROGRAM cairn_sim SEED 1001 COUNT 5 LONG 40 VARIANT ARGS --kernel --hard --restarts)
 cairn_seeds_test(sim_kernel_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --kernel --twice)
 cairn_seeds_test(sim_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --twice)
 add_subdirectory(group)

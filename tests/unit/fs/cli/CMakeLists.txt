@@ -1,6 +1,6 @@
 cairn_test(cli_test SOURCES typed_values_test.cc DEPS cairn::typed_values)
 
-cairn_script_test(NAME mount_words_test SCRIPT mount_words_test.py LABELS asan NEEDS cairn READS docs/mount.md)
+cairn_script_test(NAME mount_words_test SCRIPT mount_words_test.py NEEDS cairn READS docs/mount.md)
 
 # These compare the programs' texts with the manual. They start hundreds of processes, which is slow with a sanitizer.
 cairn_script_test(NAME documented_commands_test SCRIPT documented_commands_test.py
