@@ -1,5 +1,6 @@
 #include "common/base/capability.h"
 
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <openssl/crypto.h>
