@@ -9,7 +9,11 @@ else()
 endif()
 
 # The memory that the compiler needs for the largest batch.
-set(cairn_compiler_mib 2500)
+if(CAIRN_SANITIZE)
+  set(cairn_compiler_mib 3500)
+else()
+  set(cairn_compiler_mib 2500)
+endif()
 
 # Runs no more compilers at a time than fit into the memory of the machine, or of its container.
 function(cairn_limit_compilers)
