@@ -12,8 +12,8 @@
 #       <build>/tests/cairn_sim, a program that tests run.
 #   cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 [LONG 20] [VARIANT] [ARGS --copies ...])
 #       Runs a simulator's program with COUNT seeds, starting at SEED. sim_copies runs the first tenth of them, and
-#       sim_copies_ci_test the others. sim_copies_long_test runs the next LONG seeds. Sanitizers leave out a
-#       VARIANT, whose code other modes run, too.
+#       sim_copies_ci_test the others. sim_copies_long_test runs the next LONG seeds. Of the sanitizers' presets,
+#       only ubsan runs a VARIANT, whose code other modes run, too.
 #   cairn_fuzzer(frame_fuzz SOURCES frame_fuzz.cc CORPUS corpus/frame DEPS ...)
 #       LLVMFuzzerTestOneInput. Built with libFuzzer if CAIRN_FUZZERS is on, otherwise a unit test with the corpus.
 #
@@ -100,7 +100,7 @@ function(cairn_seeds_test NAME)
   cairn_refuse_unknown(cairn_seeds_test)
   set(command $<TARGET_FILE:${arg_PROGRAM}> --quiet ${arg_ARGS})
   set(sanitizer asan)
-  if(arg_VARIANT OR "--twice" IN_LIST arg_ARGS OR arg_COUNT EQUAL 1)
+  if((arg_VARIANT AND NOT CAIRN_SANITIZE MATCHES "undefined") OR "--twice" IN_LIST arg_ARGS OR arg_COUNT EQUAL 1)
     set(sanitizer)
   endif()
   math(EXPR tenth "(${arg_COUNT} + 9) / 10")
