@@ -101,11 +101,7 @@ esac
 [ "$preset" != arm64 ] || name_filter=${name_filter:-_test\\.}  # scripts cannot start its programs
 
 jobs=${CAIRN_JOBS:-$(nproc)}
-asan_checks=detect_leaks=1:strict_string_checks=1:detect_stack_use_after_return=1
-asan_sizes=max_uar_stack_size_log=16:quarantine_size_mb=64  # see "Sanitizers" in docs/decisions/047-test-tiers.md
-export ASAN_OPTIONS=${ASAN_OPTIONS:-$asan_checks:$asan_sizes}
-export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
-export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1}
+. tests/runner/sanitizers.sh
 
 # The results of this run: the table `phases`, NAME.log for each phase, and a directory PRESET-KIND for each group of tests.
 results=build/results-${preset:-$tier}

@@ -17,6 +17,8 @@ root=$(cd "$here/../.." && pwd)
 jobs=${CAIRN_JOBS:-$(nproc)}
 time_limit=300  # a test that hangs has also detected the mutation
 export GTEST_FAIL_FAST=1
+# shellcheck source=tests/runner/sanitizers.sh
+. "$root/tests/runner/sanitizers.sh"
 
 # Prints the names of the patches that the arguments select.
 select_patches() {

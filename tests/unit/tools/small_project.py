@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 SOURCE = Path(os.environ.get("CAIRN_SOURCE_DIR") or Path(__file__).parents[3])
-COPIED = ("CMakePresets.json", "cmake/*.cmake", "tests/run.sh", "tests/runner/*.py")
+COPIED = ("CMakePresets.json", "cmake/*.cmake", "tests/run.sh", "tests/runner/*.*")
 COSTS = {"quick release build": "cairn_large cairn_small large_test small_test",
          "quick release test": "large_test small_test small_sim script_test mount_test",
          "ci release test": "small_sim_ci_test hosts_test",
