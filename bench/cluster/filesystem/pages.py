@@ -130,15 +130,16 @@ def losses(run: Run) -> str:
 
 
 def headline(run: Run) -> str:
-    def both(system: str) -> str:
-        return f"{cell(run, 'small_create', system)} and {cell(run, 'seq_write_1', system)}"
+    def figures(system: str) -> str:
+        return f"{cell(run, 'small_create', system)}, {cell(run, 'seq_write_1', system)} and {cell(run, 'seq_read_cold_1', system)}"
 
     return paragraph(
         f"With three replicas, TLS, and all servers on one machine with {run['machine']['cpus']} cores, Cairn creates "
         f"{cell(run, 'small_create', CAIRN)} files of 4 KiB per second (four programs) and writes "
         f"{cell(run, 'seq_write_1', CAIRN)} MiB/s, each for {run['seconds']:g} s and with a final sync. "
-        f"{product(run, MOOSEFS)} reaches {both(MOOSEFS)}; {product(run, SEAWEEDFS)} reaches {both(SEAWEEDFS)}. Both run as "
-        "shipped, without encryption ([all results](bench/results.md)).")
+        f"Cold reads reach {cell(run, 'seq_read_cold_1', CAIRN)} MiB/s. Without encryption, {product(run, MOOSEFS)} reaches "
+        f"{figures(MOOSEFS)}; {product(run, SEAWEEDFS)} reaches {figures(SEAWEEDFS)} "
+        "([all results](bench/results.md)).")
 
 
 def comparison(run: Run) -> str:

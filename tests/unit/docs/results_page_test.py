@@ -40,7 +40,8 @@ class MainTable(unittest.TestCase):
         self.measured["results"][workload][system]["runs"][0] = {"error": "wrong data"}
 
     def test_table_summary_and_headline_get_the_same_medians(self):
-        self.assertIn("writes 2,000 MiB/s, each for 10 s and with a final sync. MooseFS 7.7 reaches 500 and 500",
+        self.assertIn("writes 2,000 MiB/s, each for 10 s and with a final sync. Cold reads reach 2,000 MiB/s. Without encryption, "
+                      "MooseFS 7.7 reaches 500, 500 and 500;",
                       " ".join(pages.headline(self.measured).split()))
         self.assertIn("| write a large file | MiB/s | 2,000 | 500 | 250 | within the noise |\n", pages.summary(self.measured))
         self.assertIn("| write a large file | MiB/s | 2,000 | 500 | 250 | 8,000 |\n", pages.table(self.measured))
