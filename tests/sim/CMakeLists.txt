@@ -171,6 +171,8 @@ cairn_seeds_test(sim_lease_after_move_seed PROGRAM cairn_sim SEED 91005008 COUNT
 cairn_seeds_test(sim_move_between_claims_seed PROGRAM cairn_sim SEED 92040347 COUNT 1 ARGS --trees --rules)
 # A file is created while its directory moves into a read-only export.
 cairn_seeds_test(sim_create_during_move_seed PROGRAM cairn_sim SEED 92040532 COUNT 1 ARGS --trees --rules)
+# A mount that has missed a new export extends a file with its old lease.
+cairn_seeds_test(sim_late_append_seed PROGRAM cairn_sim SEED 68589470055 COUNT 1 ARGS --trees --rules)
 # A mount writes to a new file whose creation the masters have refused.
 cairn_seeds_test(sim_write_after_refusal_seed PROGRAM cairn_sim SEED 372 COUNT 1 ARGS --trees --rules)
 # A file is created under rights that have changed before the reply leaves.

@@ -105,7 +105,7 @@ Task<void> FileCalls::write(size_t mount, File* file) {
   scene_.excuse_losses();
   const size_t cells_after = std::exchange(file->cells_max, cells_before);
   const Verdict verdict = content_verdict(call, *file, end);
-  if (verdict.may_pass) file->cells_max = cells_after;
+  if (done || verdict.may_pass) file->cells_max = cells_after;  // end_change judges whether it was right to accept
   end_change(call, *file, done, verdict);
   // Such an error may be a refusal, but also the report of a loss.
   if (is_open && !done && scene_.mounts[mount].suspected.contains(file->witness()))
