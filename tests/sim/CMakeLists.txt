@@ -257,6 +257,8 @@ cairn_seeds_test(sim_early_return_seed PROGRAM cairn_sim SEED 11077 COUNT 1 ARGS
 cairn_seeds_test(sim_late_last_copy_seed PROGRAM cairn_sim SEED 31666 COUNT 1 ARGS --recovery)
 # The dump has a snapshot that is being deleted. One of its chunks then grows, and is coded again.
 cairn_seeds_test(sim_append_coded_again_seed PROGRAM cairn_sim SEED 914000059 COUNT 1 ARGS --recovery)
+# A file is cloned after the acceptance has given up its coded chunk.
+cairn_seeds_test(sim_lost_clone_seed PROGRAM cairn_sim SEED 68589470054 COUNT 1 ARGS --recovery)
 cairn_seeds_test(sim_recovery_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 1 ARGS --recovery --twice)
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 100 LONG 100 ARGS --kernel --faults none)

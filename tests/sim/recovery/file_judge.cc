@@ -106,6 +106,10 @@ void FileJudge::add_state(InodeId inode, FileState state) {
   file.states.push_back(std::move(state));
 }
 
+void FileJudge::share_loss(InodeId clone, InodeId source) {
+  if (!files_.at(source).due) files_.at(clone).due.reset();
+}
+
 void FileJudge::close(InodeId inode, int64_t now_ns) {
   for (FileState& state : files_.at(inode).states)
     state.closed_ns = std::min(state.closed_ns, now_ns);

@@ -77,6 +77,8 @@ class FileJudge {
   void create(InodeId inode, std::string path, FileState state);
   // For a file in a snapshot.
   void freeze(InodeId inode, std::string path, InodeId source, FileState state);
+  // Call it after a clone. If the source may stay unreadable, so may the clone.
+  void share_loss(InodeId clone, InodeId source);
   void close(InodeId inode, int64_t now_ns);
 
   // ---- recoveries

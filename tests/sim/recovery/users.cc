@@ -235,8 +235,10 @@ void Users::clone(InodeId source, InodeId target) {
   const int64_t begun_ns = scene_.wall_ns();
   const Result<void> done = on(handle.mount, share_chunk(fs(handle.mount), source, handle.id, content.size()));
   if (!done.failed_with(ErrorCode::kNotSupported)) {
-    if (note(target, {.cause = Cause::kClone, .content = content, .begun_ns = begun_ns}, done))
+    if (note(target, {.cause = Cause::kClone, .content = content, .begun_ns = begun_ns}, done)) {
+      scene_.judge.share_loss(target, source);
       scene_.record.count("clones");
+    }
   }
   close(target);
 }
