@@ -11,7 +11,9 @@ if(NOT VERSION)
     set(git "${CMAKE_COMMAND}" -E env TZ=UTC "${GIT}" --no-optional-locks -c "safe.directory=${SOURCE}" -C "${SOURCE}")
     execute_process(COMMAND ${git} log -1 --format=%cd.%h --date=format-local:%Y%m%d.%H%M%S
                     OUTPUT_VARIABLE commit OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
-    execute_process(COMMAND ${git} status --porcelain --untracked-files=no OUTPUT_VARIABLE changed ERROR_QUIET)
+    # A measurement of the programs rewrites these two pages.
+    execute_process(COMMAND ${git} status --porcelain --untracked-files=no -- . :!README.md :!bench/results.md
+                    OUTPUT_VARIABLE changed ERROR_QUIET)
     if(commit)
       string(APPEND VERSION "+git${commit}")
     endif()
