@@ -52,11 +52,13 @@ repeat=
 since=
 name_filter=
 part_options=()
+named_tiers=()
 while [ $# -gt 0 ]; do
   case $1 in
-    --ci) [ "$tier" = long ] || tier=ci ;;
-    --long) tier=long ;;
-    --release) tier=release ;;
+    --ci) [ "$tier" = long ] || tier=ci ;;&
+    --long) tier=long ;;&
+    --release) tier=release ;;&
+    --ci | --long | --release) named_tiers+=("$1") ;;
     --list) part_options+=(--list) ;;
     --part) part_options+=(--part "${2:?--part needs a name}"); shift ;;
     --kubernetes) exec tests/kubernetes/run.sh "${@:2}" ;;
@@ -76,6 +78,7 @@ while [ $# -gt 0 ]; do
   esac
   shift
 done
+[[ ${#named_tiers[@]} -lt 2 || ${named_tiers[*]} != *--release* ]] || refuse "${named_tiers[*]}: run --release alone"
 [[ ${repeat:-1} =~ ^[1-9][0-9]*$ ]] || refuse "--repeat $repeat: use a number, such as 5"
 grep -Eq -- "$name_filter" /dev/null || [ $? = 1 ] || refuse "-R $name_filter: this is not a regular expression"
 [ -z "$since" ] || git rev-parse --quiet --verify "$since^{commit}" >/dev/null ||

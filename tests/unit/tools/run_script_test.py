@@ -50,6 +50,18 @@ class RunScript(SmallProject):
         self.assertIn("the parts are first, second", self.run_tests("--long", "--part", "third", status=2))
         self.assertEqual(re.findall(r"Test +#\d+: (\S+)", self.run_tests("--release")), ["small_sim_long_test"])
 
+    def test_a_part_runs_alone_and_with_sanitizers(self):
+        self.write("tests/parts.toml", """[release]\nonly.run = '''
+            test -z "$CAIRN_SKIP_ASAN"
+            tests/run.sh --release --list >build/inner
+            ! tests/run.sh --release 2>>build/inner
+            '''""")
+        os.symlink("nowhere", self.root / ".#notes.md")
+        self.environment["CAIRN_SKIP_ASAN"] = "1"
+        self.run_tests("--release", "--part", "only", "--part", "only")
+        self.assertRegex((self.root / "build/inner").read_text(), r"(?s)only +not finished.*another part is running")
+        self.assertIn("run --release alone", self.run_tests("--release", "--ci", status=2))
+
     def failure_after(self, name, text):
         self.run_command("git", "checkout", "-q", ".")
         self.write(name, text)
