@@ -104,15 +104,14 @@ def table(run: Run) -> str:
 
 
 def verdict(run: Run, workload: str) -> str:
-    """Compares Cairn with the faster peer. A difference counts only if their repetitions do not overlap."""
+    """Cairn is slower if it loses to any peer, and faster if it beats all. Repetitions that overlap decide nothing."""
     ours = rates(run, workload, CAIRN)
     peers = [found for peer in (MOOSEFS, SEAWEEDFS) if (found := rates(run, workload, peer))]
     if not ours or not peers:
         return "not compared"
-    theirs = max(peers, key=statistics.median)
-    if min(ours) > max(theirs):
-        return "faster"
-    return "slower" if max(ours) < min(theirs) else "within the noise"
+    if any(max(ours) < min(theirs) for theirs in peers):
+        return "slower"
+    return "faster" if all(min(ours) > max(theirs) for theirs in peers) else "within the noise"
 
 
 def summary(run: Run) -> str:

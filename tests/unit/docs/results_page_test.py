@@ -53,6 +53,11 @@ class MainTable(unittest.TestCase):
         self.assertIn("| rename small files | renames/s | 100 | 500 | 250 |", pages.losses(self.measured))
         self.assertIn("| 3,000 | 500 | 250 | faster |", pages.summary(self.measured))
 
+    def test_a_noisy_peer_does_not_hide_the_loss_to_another(self):
+        for system, values in (("cairn", (100, 101, 102)), ("moosefs-3", (200, 201, 202)), ("seaweedfs", (95, 300, 310))):
+            self.measured["results"]["seq_write_1"][system]["runs"] = [{"value": value} for value in values]
+        self.assertIn("| 101 | 201 | 300 | slower |", pages.summary(self.measured))
+
     def test_times_become_rates_so_that_higher_is_always_better(self):
         self.assertIn("| `rm -rf` | files/s | 4 | 16 | 32 | 1 |", pages.table(self.measured))
         self.assertIn("| rm_rf_tree | 4 | 2 | 2.00 |", pages.comparison(self.measured))
