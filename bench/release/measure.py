@@ -3,7 +3,7 @@
 
 Needs root, an idle machine, and the programs that bench/README.md lists. build/results/ keeps the figures and the log of
 each section. If a section fails, the others still run, the page shows no figures for it, and the exit status is 1.
-All sections need programs of the same committed sources. A section does not begin while the machine is busy."""
+All sections need programs of the same committed sources. The machine must be idle before and after each section."""
 
 import argparse
 import hashlib
@@ -93,12 +93,21 @@ def run(name: str, command: str, build: Path, log: TextIO) -> dict[str, list[Any
         return page.parse_figures(name, Path(environment["FIGURES"]).read_text())
 
 
+def refuse_other_build(sections: list[str], version: str, directory: Path) -> None:
+    """The page would lose the figures of the sections that stay."""
+    kept = {path.stem: json.loads(path.read_text()) for path in directory.glob("*.json") if path.stem in page.SECTIONS}
+    others = sorted(name for name, result in kept.items() if result["sources"] != sources_of(version))
+    if len(others) == len(kept) and set(others) - set(sections):
+        raise ValueError(f"{directory} has only figures of {kept[others[0]]['version']}, not of {version}: measure all sections")
+
+
 def measure(sections: list[str], build: Path, directory: Path) -> None:
+    """A section keeps its old figures until it has succeeded or failed. A refusal raises ValueError."""
     version = version_of(build)
     sources = sources_of(version)
     directory.mkdir(parents=True, exist_ok=True)
-    for section in sections:
-        (directory / f"{section}.json").unlink(missing_ok=True)
+    refuse_other_build(sections, version, directory)
+    wait_until_idle()
     for section in sections:
         commands, figures, begin = page.SECTIONS[section]["run"], {}, time.monotonic()
         with (directory / f"{section}.log").open("w") as log:
@@ -106,9 +115,11 @@ def measure(sections: list[str], build: Path, directory: Path) -> None:
                 wait_until_idle()
                 for name, command in commands.items():
                     figures.update(run(name, command, build, log))
+                wait_until_idle()  # other work may have begun meanwhile
                 if version_of(build) != version:
                     raise ValueError("the programs were built again meanwhile")
             except (OSError, ValueError) as error:
+                (directory / f"{section}.json").unlink(missing_ok=True)
                 print(f"{section}: {error}; see {log.name}", file=sys.stderr)
                 continue
         result = {"version": version, "sources": sources, "machine": machine(), "commands": commands, "figures": figures}

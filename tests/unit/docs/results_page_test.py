@@ -145,9 +145,21 @@ class Rewriting(unittest.TestCase):
         self.build("9.1.0+git1.changed", *measure.PROGRAMS)
         self.assertRaisesRegex(ValueError, "uncommitted", self.measure, "a")
 
-    def test_a_section_does_not_begin_on_a_busy_machine(self):
-        self.busy_cores.side_effect = [0.5, 0]
-        self.assert_only_b_has_figures(self.measure("a", "b"))
+    def test_a_section_needs_an_idle_machine_before_and_afterwards(self):
+        for readings in ([0, 0.5, 0, 0], [0, 0, 0.5, 0, 0]):
+            self.busy_cores.side_effect = readings
+            self.assert_only_b_has_figures(self.measure("a", "b"))
+
+    def test_a_refusal_or_an_interruption_keeps_the_figures(self):
+        kept = measure.load(self.kept)
+        self.busy_cores.side_effect = [0.5, 0, 0, KeyboardInterrupt]
+        self.assertRaisesRegex(ValueError, "busy", self.measure, "a", "b")
+        self.assertRaises(KeyboardInterrupt, self.measure, "a", "b")
+        self.build("9.2.0", *measure.PROGRAMS)
+        self.assertRaisesRegex(ValueError, "only figures of 9.1.0, not of 9.2.0", self.measure, "a")
+        self.assertEqual(kept, measure.load(self.kept))
+        self.busy_cores.side_effect = None
+        self.assertEqual({}, self.measure("a", "b"))
 
     def test_a_note_appears_below_the_figures(self):
         page.rewrite(self.root, {"b": measure.load(self.kept)["b"] | {"note": "Busy."}})
