@@ -128,9 +128,12 @@ class Check:
                 self.findings += [f"{path}:{number}: {finding}" for finding in phrases.findings(path, lines[number - 1])]
 
     def newest_first(self, tool: str, look: Callable[[str], str]) -> list[str]:
-        """Calls `look` for the most recently changed sources, as long as there is time."""
-        changed = self.files(".cc")
-        newest = [path for path in run("git", "log", "--name-only", "--format=", f"{self.since}..").splitlines() if path in changed]
+        """Calls `look` for the most recently changed sources, as long as there is time. NAME.cc stands for NAME.h, too."""
+        def sources(paths: list[str]) -> list[str]:
+            return [source for path in paths if (ROOT / (source := re.sub(r"\.h$", ".cc", path))).exists()]
+
+        changed = sources(self.files(".cc", ".h"))
+        newest = [path for path in sources(run("git", "log", "--name-only", "--format=", f"{self.since}..").splitlines()) if path in changed]
         files, end = list(dict.fromkeys([*(path for path in changed if path not in newest), *newest])), time.monotonic() + self.tidy_seconds
         if not (ROOT / self.build / "compile_commands.json").exists():
             print(f"{tool}: nothing is built in {self.build}")

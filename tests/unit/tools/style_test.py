@@ -32,6 +32,11 @@ class Formatting(SmallProject):
         self.commit()
         self.write("small/user.cc", "int status() { return kValue; }\n")
         self.assertRegex(self.run_command(*check, status=1), "small/user.cc: does not compile alone: .*kValue")
+        self.write("small/user.h", '#include "small/value.h"\n')
+        self.write("small/user.cc", '#include "small/user.h"\nint status() { return kValue; }\n')
+        self.commit()
+        self.write("small/user.h", "")
+        self.assertRegex(self.run_command(*check, status=1), "small/user.cc: does not compile alone: .*kValue")
 
 
 if __name__ == "__main__":
