@@ -47,7 +47,8 @@ is_release() { grep -Eqs "^(VERSION|UBUNTU|DEBIAN)_CODENAME=\"?($1)\"?\$" /etc/o
 # A build on the host needs apt, lld 22 and libraft 0.22.1. Later releases of Ubuntu may have them, but are not tested.
 if ! command -v apt-get >/dev/null || is_release 'buster|bullseye|bionic|focal|jammy|noble|oracular'; then
   in_container=true
-elif [ -n "$(installed_engines)" ] && ! "$here/deploy/install-toolchain.sh" --possible gcc cmake; then
+elif ! "$here/deploy/install-toolchain.sh" --possible gcc cmake; then
+  echo "PATH has neither GCC 16 and CMake 4.4, nor micromamba to get them (see \"Compiler\" in docs/install.md)." >&2
   in_container=true
 elif is_release 'bookworm|trixie' || [ -e "$here/build/release/CMakeCache.txt" ] || [ -z "$(installed_engines)" ]; then
   in_container=false

@@ -9,7 +9,8 @@ cairn_script_test(NAME flaky_test SCRIPT flaky_test.py LABELS ci READS tests/sup
 cairn_script_test(NAME run_script_test SCRIPT run_script_test.py LABELS long)
 
 cairn_script_test(NAME parts_test SCRIPT parts_test.py LABELS source READS tests/parts.toml)
-cairn_script_test(NAME quickstart_messages_test SCRIPT quickstart_messages_test.py READS deploy/quickstart.sh deploy/builder)
+cairn_script_test(NAME quickstart_messages_test SCRIPT quickstart_messages_test.py READS deploy/quickstart.sh deploy/builder
+  deploy/install-toolchain.sh)
 cairn_script_test(NAME line_endings_test SCRIPT line_endings_test.py READS .gitattributes)
 cairn_script_test(NAME download_cache_test SCRIPT download_cache_test.py READS deploy/portable/cache.py)
 cairn_script_test(NAME toolchain_test SCRIPT toolchain_test.py LABELS ci READS deploy/install-toolchain.sh)

@@ -1,5 +1,5 @@
 """The messages of deploy/quickstart.sh when it cannot build in a container, and what reaches the engine.
-Its PATH has no apt, and only stand-ins for engines."""
+Its PATH has only stand-ins for apt and for engines."""
 
 import shutil
 import subprocess
@@ -36,6 +36,13 @@ class QuickstartMessages(unittest.TestCase):
 
     def test_without_an_engine_it_names_both_ways_to_continue(self):
         self.assertRegex(self.refusal(), "(?s)needs podman or docker.*dnf install podman.*--portable")
+
+    def test_without_a_compiler_or_an_engine_it_installs_nothing(self):
+        shutil.copy(SOURCE / "deploy/install-toolchain.sh", self.clone / "deploy")
+        for name in ("sort", "uname"):
+            (self.directory / name).symlink_to(shutil.which(name))
+        self.program("apt-get", "exit 1")
+        self.assertRegex(self.refusal(), "(?s)GCC 16.*needs podman or docker")
 
     def test_a_client_without_an_engine_is_explained_without_calling_sudo(self):
         self.program("docker", NO_DAEMON)
