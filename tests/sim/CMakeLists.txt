@@ -237,6 +237,8 @@ cairn_seeds_test(sim_operator_parts_stay_seed PROGRAM cairn_sim SEED 91000499 CO
 cairn_seeds_test(sim_operator_last_resort_seed PROGRAM cairn_sim SEED 92040496 COUNT 1 ARGS --survival --operator)
 # A copy to an empty chunkserver is under way when its drain begins.
 cairn_seeds_test(sim_operator_arriving_seed PROGRAM cairn_sim SEED 92000168 COUNT 1 ARGS --survival --operator)
+# A chunk gets its higher cold goal while a healthy status is on its way.
+cairn_seeds_test(sim_operator_cooled_seed PROGRAM cairn_sim SEED 130521090163 COUNT 1 ARGS --survival --operator)
 # Recoveries of the metadata, with disks that return late.
 cairn_seeds_test(sim_recovery_seeds PROGRAM cairn_sim SEED 1 COUNT 60 LONG 300 ARGS --recovery)
 # A lost file returns with a late replica.

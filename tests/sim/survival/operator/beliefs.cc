@@ -51,7 +51,8 @@ void Beliefs::believe_status() {
   const bool is_healthy = warnings_of(*status).empty() && status->survival.value_or(Survival()).known;
   scene_.count(is_healthy ? "status: healthy" : "status: other warnings");
   scene_.tell(std::string(is_healthy ? "status: healthy" : "status: no warning about writing"));
-  if (is_healthy) check_healthy();
+  // A later entry may have raised a goal, as for a chunk that has just become cold.
+  if (is_healthy && status->applied_index == scene_.machine().applied_index()) check_healthy();
   const std::set<InodeId> inodes = scene_.writable_with(kMaxGoal);
   const InodeId one = scene_.any_of(inodes), other = scene_.any_of(scene_.files.directories());
   write_without_warning(one);
