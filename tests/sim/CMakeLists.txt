@@ -185,6 +185,8 @@ cairn_seeds_test(sim_exports_of_old_leader_seed PROGRAM cairn_sim SEED 92020022 
 cairn_seeds_test(sim_write_before_quota_seed PROGRAM cairn_sim SEED 92020915 COUNT 1 ARGS --trees --rules)
 # A directory moves into a claimed tree, and another mount claims its previous one at that moment.
 cairn_seeds_test(sim_claim_after_move_seed PROGRAM cairn_sim SEED 92030603 COUNT 1 ARGS --trees --rules)
+# Likewise, and an election delays the recalls of the move.
+cairn_seeds_test(sim_claim_before_recall_seed PROGRAM cairn_sim SEED 6711110237 COUNT 1 ARGS --trees --rules)
 # A mount reports the exclusive lease of a file in the trash to a new leader.
 cairn_seeds_test(sim_lease_in_trash_seed PROGRAM cairn_sim SEED 91004966 COUNT 1 ARGS --trees --rules)
 # A sync of the whole mount failed because of a closed file that had just been replaced.

@@ -43,6 +43,17 @@ std::set<size_t> losers_of(const RuleHistory& history, const RuleHistory::Edit& 
   }
   return mounts;
 }
+
+// A claim does not recall a box that has just left one of these zones, and the move recalls it only before it returns.
+RuleHistory::Edit without_new_claims(const Rules& before, size_t zone, size_t other_zone) {
+  return [=](Rules& rules) {
+    for (const size_t left : {zone, other_zone}) {
+      for (const size_t above : before.way_up(left)) {
+        if (rules[above].claim) rules[above].claim = before[above].claim;
+      }
+    }
+  };
+}
 }  // namespace
 
 Administrator::Administrator(Scene& scene, FileCalls& calls, Inspector& inspector)
@@ -362,6 +373,7 @@ Task<void> Administrator::move_box(size_t box, size_t zone, std::optional<size_t
   // A mount that begins to write during the move can lose those changes (docs/limits.md).
   const std::set<size_t> losers = losers_of(scene_.rules, edit);
   const auto danger = scene_.begin_danger({.mounts = losers, .since = call.began});
+  const uint64_t transit = scene_.rules.begin(without_new_claims(scene_.rules.now(), from, other ? zone : from));
   const uint64_t command = scene_.rules.begin(edit);
   count_running(moves_, 1);
   const std::string name = scene_.rules.now()[box].name, new_name = scene_.rules.now()[other.value_or(box)].name;
@@ -376,6 +388,7 @@ Task<void> Administrator::move_box(size_t box, size_t zone, std::optional<size_t
   Result<InodeId> moved = scene_.directories[box];
   if (!done) moved = co_await find_path(scene_.fs(0), new_parent, new_name);
   scene_.rules.end(command, moved && *moved == scene_.directories[box]);
+  scene_.rules.end(transit, false);
   scene_.end_danger(danger);
   count_running(moves_, -1);
   if (done) scene_.count(losers.empty() ? "moves of boxes" : "moves of boxes out of an export");
