@@ -206,8 +206,7 @@ class Run:
         self.levels.check()
 
     def end(self):
-        say("steps: " + ", ".join(f"{program.name} {program.steps.value}" for program in self.programs + self.jobs))
-        self.levels.report()
+        """Prints last, because printing fails once Ctrl-C has ended CTest."""
         running = [program.process for program in self.programs if program.process.is_alive()]
         for process in running:
             process.terminate()
@@ -217,6 +216,8 @@ class Run:
         for process in running:
             process.join(PATIENCE)
             process.kill()
+        say("steps: " + ", ".join(f"{program.name} {program.steps.value}" for program in self.programs + self.jobs))
+        self.levels.report()
 
 
 def main():
