@@ -25,7 +25,7 @@ ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "build/results"
 # SIGINT lets a benchmark stop its servers.
 TIME_LIMIT = ["timeout", "--signal=INT", "--kill-after=2m", "20m"]
-PROGRAMS = ("cairn", "cairn-master", "cairn-chunkserver")
+PROGRAMS = ("cairn", "cairn-master", "cairn-chunkserver", "cairn-csi")
 PROGRAM_SOURCES = ("chunkserver", "common", "fs", "master", "cmake", "CMakeLists.txt", "CMakePresets.json")
 BUSY_CORES_MAX = 0.15
 IDLE_WAIT_SECONDS = 60  # the previous section may have left dirty pages
