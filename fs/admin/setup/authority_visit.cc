@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/rpc/masters_file.h"
+#include "common/runtime/boot_clock.h"
 #include "common/tls/tls_transport.h"
 #include "fs/admin/cluster/ask_masters.h"
 #include "fs/admin/cluster/master_group.h"
