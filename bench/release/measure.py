@@ -3,7 +3,10 @@
 
 Needs root, an idle machine, and the programs that bench/README.md lists. build/results/ keeps the figures and the log of
 each section. If a section fails, the others still run, the page shows no figures for it, and the exit status is 1.
-All sections need programs of the same committed sources. The machine must be idle before and after each section."""
+All sections need programs of the same committed sources. The machine must be idle before and after each section.
+
+Between releases, `--partial --only SECTION...` rewrites only these sections, and names the build, time and machine below
+each of their parts. It needs no earlier run. All other parts stay as they are, and so do those of a section that fails."""
 
 import argparse
 import hashlib
@@ -23,6 +26,7 @@ import page
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "build/results"
+PARTIAL_RESULTS = RESULTS / "partial"
 # SIGINT lets a benchmark stop its servers.
 TIME_LIMIT = ["timeout", "--signal=INT", "--kill-after=2m", "20m"]
 PROGRAMS = ("cairn", "cairn-master", "cairn-chunkserver", "cairn-csi")
@@ -101,12 +105,13 @@ def refuse_other_build(sections: list[str], version: str, directory: Path) -> No
         raise ValueError(f"{directory} has only figures of {kept[others[0]]['version']}, not of {version}: measure all sections")
 
 
-def measure(sections: list[str], build: Path, directory: Path) -> None:
+def measure(sections: list[str], build: Path, directory: Path, partial: bool = False) -> None:
     """A section keeps its old figures until it has succeeded or failed. A refusal raises ValueError."""
     version = version_of(build)
     sources = sources_of(version)
     directory.mkdir(parents=True, exist_ok=True)
-    refuse_other_build(sections, version, directory)
+    if not partial:
+        refuse_other_build(sections, version, directory)
     wait_until_idle()
     for section in sections:
         commands, figures, begin = page.SECTIONS[section]["run"], {}, time.monotonic()
@@ -122,7 +127,8 @@ def measure(sections: list[str], build: Path, directory: Path) -> None:
                 (directory / f"{section}.json").unlink(missing_ok=True)
                 print(f"{section}: {error}; see {log.name}", file=sys.stderr)
                 continue
-        result = {"version": version, "sources": sources, "machine": machine(), "commands": commands, "figures": figures}
+        result = {"version": version, "sources": sources, "machine": machine(), "time": time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime()),
+                  "commands": commands, "figures": figures}
         (directory / f"{section}.json").write_text(json.dumps(result, indent=1) + "\n")
         print(f"{section}: {time.monotonic() - begin:.0f} s", flush=True)
 
@@ -141,21 +147,26 @@ def main() -> None:
     choice.add_argument("--only", nargs="+", action="extend", choices=page.SECTIONS, metavar="SECTION",
                         help="measure only these, and use the kept figures of the others: %(choices)s")
     choice.add_argument("--render", action="store_true", help="measure nothing, and use the kept figures")
+    parser.add_argument("--partial", action="store_true", help="with --only or --render: leave the other sections' parts unchanged")
     arguments = parser.parse_args()
+    if arguments.partial and not (arguments.only or arguments.render):
+        parser.error("--partial needs --only or --render")
     if not arguments.render and os.geteuid() != 0:
         parser.error("run this as root: the benchmarks mount filesystems and drop caches")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+    directory = PARTIAL_RESULTS if arguments.partial else RESULTS
     try:
         if not arguments.render:
-            measure(arguments.only or list(page.SECTIONS), arguments.build.resolve(), RESULTS)
-        problems = page.rewrite(ROOT, load(RESULTS))
+            measure(arguments.only or list(page.SECTIONS), arguments.build.resolve(), directory, arguments.partial)
+        results = load(directory)
+        problems = page.rewrite_some(ROOT, arguments.only or list(results), results) if arguments.partial else page.rewrite(ROOT, results)
     except (OSError, ValueError, KeyboardInterrupt) as error:
         sys.exit(f"the pages are unchanged: {str(error) or 'interrupted'}")
     print(f"Rewrote {' and '.join(page.PAGES)}.")
     for name, reason in problems.items():
-        print(f"{name} has no figures: {reason}", file=sys.stderr)
+        print(f"{name} has no {'new ' if arguments.partial else ''}figures: {reason}", file=sys.stderr)
     if problems:
-        sys.exit(f"repeat with --only {' '.join(problems)}")
+        sys.exit(f"repeat with {'--partial ' if arguments.partial else ''}--only {' '.join(problems)}")
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-# What measure.py keeps of a section: "version", "sources", "machine", "commands", and the "figures" by their path.
+# What measure.py keeps of a section: "version", "sources", "machine", "time", "commands", and the "figures" by their path.
 # A "note" about this run may be added by hand.
 Result = dict[str, Any]
 
@@ -19,6 +19,7 @@ PAGES = ("bench/results.md", "README.md")
 PART = re.compile(r"<!-- measured: (\S+) -->(?:(?!<!--).)*<!-- end -->", re.DOTALL)
 PLACEHOLDER = re.compile(r"\{(max )?([^{}]+)\}")
 MISSING = "Not measured for this version."
+ORIGIN = "Measured separately: Cairn"
 
 
 def flatten(path: str, value: Any) -> Iterator[tuple[str, Any]]:
@@ -62,6 +63,10 @@ def release(result: Result) -> str:
     return result["version"].partition("+")[0]
 
 
+def build_of(result: Result) -> str:
+    return result["version"].partition("+")[2]
+
+
 def parts_of(name: str, result: Result | None, newest: Result) -> dict[str, str]:
     if not result:
         raise ValueError("it failed, or has not run")
@@ -87,11 +92,37 @@ def rewrite(root: Path, results: dict[str, Result]) -> dict[str, str]:
         except ValueError as error:
             parts.update(dict.fromkeys(section["text"], MISSING))
             problems[name] = str(error)
-    build = newest["version"].partition("+")[2]
+    build = build_of(newest)
     parts["version"] = f"**Cairn {release(newest)}** on {newest['machine']}." + (f"\nBuilt from {build}." if build else "")
+    replace_parts(root, parts)
+    return problems
+
+
+def rewrite_some(root: Path, names: list[str], results: dict[str, Result]) -> dict[str, str]:
+    """Rewrites only the parts of these sections, and adds its origin to each. Returns the sections that stay, with the reasons."""
+    parts, problems = {}, {}
+    for name in names:
+        result = results.get(name, {})
+        try:
+            parts.update({part: f"{text}\n\n{origin(result)}" for part, text in parts_of(name, result, result).items()})
+        except ValueError as error:
+            problems[name] = str(error)
+    replace_parts(root, parts)
+    return problems
+
+
+def origin(result: Result) -> str:
+    build = f" ({build_of(result)})" if build_of(result) else ""
+    return f"*{ORIGIN} {release(result)}{build}, {result['time']}, on {result['machine']}.*"
+
+
+def replace_parts(root: Path, parts: dict[str, str]) -> None:
+    def replacement(part: re.Match[str]) -> str:
+        return f"<!-- measured: {part[1]} -->\n\n{parts[part[1]]}\n\n<!-- end -->" if part[1] in parts else part[0]
+
     texts = {page: (root / page).read_text() for page in PAGES}
-    if unmatched := parts.keys() ^ {name for text in texts.values() for name in PART.findall(text)}:
+    expected = {"version", *(part for section in SECTIONS.values() for part in section["text"])}
+    if unmatched := expected ^ {name for text in texts.values() for name in PART.findall(text)}:
         raise ValueError(f"{', '.join(sorted(unmatched))}: a part needs a text in sections.toml, and both markers in a page")
     for page, text in texts.items():
-        (root / page).write_text(PART.sub(lambda part: f"<!-- measured: {part[1]} -->\n\n{parts[part[1]]}\n\n<!-- end -->", text))
-    return problems
+        (root / page).write_text(PART.sub(replacement, text))

@@ -1,4 +1,4 @@
-"""bench/results.md has the figures of one release, and bench/release/measure.py keeps it so."""
+"""Each figure in bench/results.md is of the build that the page names for it, and bench/release/measure.py keeps it so."""
 
 import argparse
 import os
@@ -161,6 +161,29 @@ class Rewriting(unittest.TestCase):
         self.busy_cores.side_effect = None
         self.assertEqual({}, self.measure("a", "b"))
 
+    def measure_some(self, *sections):
+        measure.measure(sections, self.root, self.kept / "partial", partial=True)
+        return page.rewrite_some(self.root, sections, measure.load(self.kept / "partial"))
+
+    def test_a_partial_run_names_its_build_and_leaves_the_other_parts(self):
+        before = self.page.read_text()
+        (self.root / "b").write_text('{"table": {"rows": ["three"]}}')
+        self.build("9.2.0", *measure.PROGRAMS)
+        self.assertEqual({}, self.measure_some("b"))
+        same, _, changed = self.page.read_text().partition("<!-- measured: b -->")
+        self.assertTrue(before.startswith(same))
+        self.assertRegex(changed, rf"^\n\nthree\n\n\*{page.ORIGIN} 9\.2\.0, \d+-\d+-\d+ \d+:\d+ UTC, on \d+ cores .*\*\n\n<!-- end -->")
+        self.build("9.3.0", *measure.PROGRAMS)
+        self.assertEqual({}, self.measure_some("a"))
+        self.assertEqual(["9.1.0", "9.3.0", "9.2.0"], re.findall(r"Cairn ([\d.]+)", self.page.read_text()))
+        self.measure("a", "b")
+        self.assertEqual(["9.3.0"], re.findall(r"Cairn ([\d.]+)", self.page.read_text()))
+
+    def test_a_section_that_fails_in_a_partial_run_keeps_its_part(self):
+        (self.root / "a").unlink()
+        self.assertEqual(["a"], list(self.measure_some("a", "b")))
+        self.assertIn("median 2.35, worst 12,300\n\n<!-- end -->", self.page.read_text())
+
     def test_a_note_appears_below_the_figures(self):
         page.rewrite(self.root, {"b": measure.load(self.kept)["b"] | {"note": "Busy."}})
         self.assertIn("two\n\nBusy.\n\n<!-- end -->", self.page.read_text())
@@ -184,8 +207,9 @@ class RealPages(unittest.TestCase):
     def test_there_are_no_targets(self):
         self.assertNotRegex(self.results, "(?i)target")
 
-    def test_only_long_measurements_name_further_versions(self):
+    def test_only_long_and_separate_measurements_name_further_versions(self):
         short, long = self.results.split("\n## Long measurements\n")
+        short = re.sub(rf"\*{page.ORIGIN} .*\*\n\n<!-- end -->", "", short)
         versions = re.findall(r"(?<!MooseFS\s)(?<!SeaweedFS\s)(?<!Linux\s)(?<![\w.])\d+\.\d+\.\d+", short)
         self.assertEqual(1, len(versions), versions)
         self.assertNotIn("\n## ", long)
