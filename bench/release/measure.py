@@ -29,14 +29,15 @@ RESULTS = ROOT / "build/results"
 PARTIAL_RESULTS = RESULTS / "partial"
 # SIGINT lets a benchmark stop its servers.
 TIME_LIMIT = ["timeout", "--signal=INT", "--kill-after=2m", "20m"]
-PROGRAMS = ("cairn", "cairn-master", "cairn-chunkserver", "cairn-csi")
+PROGRAMS = ("cairn", "cairn-master", "cairn-chunkserver")
 PROGRAM_SOURCES = ("chunkserver", "common", "fs", "master", "cmake", "CMakeLists.txt", "CMakePresets.json")
 BUSY_CORES_MAX = 0.15
 IDLE_WAIT_SECONDS = 60  # the previous section may have left dirty pages
 
 
-def version_of(build: Path) -> str:
-    versions = {subprocess.check_output([build / "bin" / name, "--version"], text=True).split()[1] for name in PROGRAMS}
+def version_of(build: Path, sections: list[str]) -> str:
+    programs = {*PROGRAMS, *(name for section in sections for name in page.SECTIONS[section].get("programs", []))}
+    versions = {subprocess.check_output([build / "bin" / name, "--version"], text=True).split()[1] for name in programs}
     if len(versions) > 1:
         raise ValueError(f"the programs in {build}/bin are of different builds: {', '.join(sorted(versions))}")
     return versions.pop()
@@ -107,7 +108,7 @@ def refuse_other_build(sections: list[str], version: str, directory: Path) -> No
 
 def measure(sections: list[str], build: Path, directory: Path, partial: bool = False) -> None:
     """A section keeps its old figures until it has succeeded or failed. A refusal raises ValueError."""
-    version = version_of(build)
+    version = version_of(build, sections)
     sources = sources_of(version)
     directory.mkdir(parents=True, exist_ok=True)
     if not partial:
@@ -121,7 +122,7 @@ def measure(sections: list[str], build: Path, directory: Path, partial: bool = F
                 for name, command in commands.items():
                     figures.update(run(name, command, build, log))
                 wait_until_idle()  # other work may have begun meanwhile
-                if version_of(build) != version:
+                if version_of(build, sections) != version:
                     raise ValueError("the programs were built again meanwhile")
             except (OSError, ValueError) as error:
                 (directory / f"{section}.json").unlink(missing_ok=True)

@@ -145,6 +145,12 @@ class Rewriting(unittest.TestCase):
         self.build("9.1.0+git1.changed", *measure.PROGRAMS)
         self.assertRaisesRegex(ValueError, "uncommitted", self.measure, "a")
 
+    def test_a_further_program_counts_only_for_its_section(self):
+        page.SECTIONS["a"]["programs"] = ["driver"]
+        self.build("9.0.0", "driver")
+        self.assertRaisesRegex(ValueError, "different builds", self.measure, "a")
+        self.assertEqual({}, self.measure("b"))
+
     def test_a_section_needs_an_idle_machine_before_and_afterwards(self):
         for readings in ([0, 0.5, 0, 0], [0, 0, 0.5, 0, 0]):
             self.busy_cores.side_effect = readings
