@@ -1,7 +1,7 @@
 # Cairn's build. Presets: release, dev, debug, asan, ubsan, tsan, fuzz, arm64 (CMakePresets.json). For the
 # tests, see docs/internals/testing.md.
 cmake_minimum_required(VERSION 4.4)
-project(Cairn VERSION 0.7.0 DESCRIPTION "A distributed filesystem" LANGUAGES C CXX)
+project(Cairn VERSION 0.8.0 DESCRIPTION "A distributed filesystem" LANGUAGES C CXX)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 

@@ -23,7 +23,7 @@ def build(commit):
         run(["cmake", "-S", folder, "--preset", "release", *OPTIONS])
         run(["cmake", "--build", f"{folder}/build/release", "--target", *PROGRAMS], timeout=3000)
         for path in Path(folder, "build").rglob("*"):
-            if path.suffix in (".o", ".a", ".pch"):
+            if path.suffix in (".o", ".a", ".pch", ".gch"):
                 path.unlink()
 
     # A name such as HEAD~1 differs between clones.

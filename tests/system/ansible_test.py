@@ -19,7 +19,7 @@ from support.release.files import Release, build_release
 
 ADDRESSES = {"node1": "10.0.0.1", "node2": "10.0.0.2", "node3": "10.0.0.3", "node4": "10.0.0.4"}
 FIRST = ["node1", "node2", "node3"]
-OLD_VERSION, OLD_RELEASE = "0.6.0", "60bc247a"
+OLD_VERSION, OLD_RELEASE = "0.7.0", "48839ae2"
 # Appends numbers through one descriptor, and syncs each.
 WRITER = """
 import os, time
@@ -191,7 +191,7 @@ def the_previous_release_is_upgraded_under_a_writer():
 
         upgrade(control)
         status = control.status()
-        assert status["format"].pop("downgrade_to") == OLD_VERSION, "the playbook must leave the way back open"
+        assert status["format"]["finalized"], "both releases have the same apply level"
         assert OLD_VERSION not in json.dumps(status), status
         (control.home / "cairn-release").unlink()
         build_release(control.home / "cairn-release")  # the same version again

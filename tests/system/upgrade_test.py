@@ -1,11 +1,13 @@
 """Upgrades a cluster from an earlier release to this one, server by server, while programs use it. Masters go back
-while one of them is still old, and from 0.6.0 on until the upgrade is finalized. Builds the earlier release first.
+while one of them is still old, to 0.6.0 until the upgrade is finalized, and to 0.7.0 at any time.
+Builds the earlier release first.
 
     upgrade_test.py [VERSION|COMMIT...]        default: all versions below
 """
 
 import contextlib
 import errno
+import fcntl
 import json
 import os
 import subprocess
@@ -30,6 +32,7 @@ class Release(NamedTuple):
     remounts: bool = False  # `cairn remount` can replace the process of its mounts
     has_cold_data: bool = False  # it also has `cairn top`, and an index of the trash
     has_lists: bool = False  # it has lists of changes, locked snapshots and compression
+    same_level: bool = False  # it has this release's apply level, so there is nothing to finalize
 
 
 # As in docs/older-releases.md, "Versions".
@@ -41,6 +44,7 @@ RELEASES = {
     "0.4.0": Release("aff30d72", has_trees=True, remounts=True, has_cold_data=True),
     "0.5.0": Release("7e957e64", has_trees=True, remounts=True, has_cold_data=True),
     "0.6.0": Release("60bc247a", has_trees=True, remounts=True, has_cold_data=True, has_lists=True),
+    "0.7.0": Release("48839ae2", has_trees=True, remounts=True, has_cold_data=True, has_lists=True, same_level=True),
 }
 NEW = local_cluster.BIN
 
@@ -389,6 +393,33 @@ def the_way_back_ends_with_finalize(cluster, old, old_mount):
     assert len(cluster.told()["masters"]) == 3
 
 
+def the_way_back_stays_open(cluster, old, old_mount):
+    """The earlier release has finalized the cluster, and stored a default goal and the session of a hard mount with a lock."""
+    run([f"{old}/cairn", "goal", "set", "--default", "2", "--master", cluster.masters()])
+    mount = Mount(cluster, "hard", "hard")
+    tree = describe(f"{old_mount}/tree")
+    lines = b""
+    with open(f"{mount.path}/locked", "ab", buffering=0) as locked:
+        fcntl.flock(locked, fcntl.LOCK_EX)
+        for name, programs in (("upgraded", NEW), ("downgraded", old)):
+            cluster.restart_all(programs)
+            run([f"{programs}/cairn", "remount", mount.path])
+            assert os.path.samefile(f"/proc/{mount.process()}/exe", f"{programs}/cairn")
+            assert cluster.told()["format"]["finalized"]
+            assert not cairn_json("cluster", "finalize", "--master", cluster.masters())["changed"]
+            assert cluster.told()["default_goal"] == 2
+            locked.write(name.encode())
+            os.fsync(locked.fileno())
+            lines += name.encode()
+            with open(f"{old_mount}/locked", "rb") as other:
+                with fails(errno.EWOULDBLOCK):
+                    fcntl.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                assert other.read() == lines
+            assert_tree(f"{mount.path}/tree", tree)
+    mount.check_nothing_lost()
+    assert_consistent(cluster)
+
+
 def long_timeouts_of_names_are_honored(mount, other):
     """Up to 0.4.0, the kernel may keep a name for 10 s. The next process does not know which names these are."""
     for directory in ("single", "whole", "point"):
@@ -459,7 +490,7 @@ def main():
                 (old_lists_locks_and_compression_survive if release.has_lists else old_data_is_compressed_and_then_refused)(cluster, old, old_mount)
         if release.has_lists:
             with old_cluster(old) as (cluster, old_mount):
-                the_way_back_ends_with_finalize(cluster, old, old_mount)
+                (the_way_back_stays_open if release.same_level else the_way_back_ends_with_finalize)(cluster, old, old_mount)
         print(f"ok      from {name}", flush=True)
 
 
