@@ -1,6 +1,7 @@
 """Test machines: a fresh Debian, from apt's mirror or Debian's archive, and hosts based on it. Each host has
-systemd, a network and a disk in its own namespaces, so it disappears with its first process. Needs root,
-mmdebstrap, overlayfs and cgroup2. The systems are made once for all clones, and Cairn's packages once per build.
+systemd, a network and a disk in its own namespaces, so it disappears with its first process. The kernel's settings in /proc and
+/sys are read-only there, except for the host's cgroups and the FUSE connections. Needs root, mmdebstrap, overlayfs and
+cgroup2. The systems are made once for all clones, and Cairn's packages once per build.
 Also separates the ports and mounts of tests that share this machine."""
 
 import contextlib
@@ -30,9 +31,12 @@ PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 RELEASES = {"bookworm": "Debian 12", "trixie": "Debian 13"}
 PACKAGES = {"bookworm": "systemd-sysv,dbus,iproute2,openssh-server", "trixie": "systemd-sysv",
             "bullseye": "systemd-sysv,dbus,iproute2"}  # hosts do not boot Debian 13
-# The first three would change this machine's kernel or disks. The others only take time.
-MASKED_UNITS = ("systemd-sysctl.service", "systemd-binfmt.service", "fstrim.timer", "apt-daily.timer", "apt-daily-upgrade.timer",
-                "dpkg-db-backup.timer", "e2scrub_reap.service", "getty.target")
+MASKED_UNITS = (
+    # These would change this machine's kernel or disks, or mount writable settings below /sys.
+    "systemd-sysctl.service", "systemd-binfmt.service", "fstrim.timer", "sys-kernel-config.mount", "sys-kernel-debug.mount",
+    "sys-kernel-tracing.mount",
+    # These only take time.
+    "apt-daily.timer", "apt-daily-upgrade.timer", "dpkg-db-backup.timer", "e2scrub_reap.service", "getty.target")
 # All hosts share one ssh key, and accept each other without asking. The default key exchange is slow.
 SSH_SETUP = """
   mkdir -p -m 700 /root/.ssh
@@ -42,6 +46,13 @@ SSH_SETUP = """
 # For dpkg-deb. Compression would take most of the time for building a package.
 UNCOMPRESSED = {"DPKG_DEB_COMPRESSOR_TYPE": "none"}
 INSTALL_PATIENCE = 10 * PATIENCE  # for commands that download and install packages
+# Mounts /proc in "$root". Most kernel settings belong to no namespace, so writing them would change this machine.
+MOUNT_PROC = """
+mount -t proc proc "$root/proc"
+for part in sys sysrq-trigger irq bus fs acpi; do
+  [ ! -e "$root/proc/$part" ] || mount --bind -o ro "$root/proc/$part" "$root/proc/$part"
+done
+"""
 # Runs a process in its own namespaces. It ends with its parent, and so do all processes that it has started.
 ALONE = ["setpriv", "--pdeathsig", "KILL",
          "unshare", "--fork", "--kill-child", "--propagation", "private", "--mount", "--pid"]
@@ -215,11 +226,11 @@ class Layer:
         """Runs a command with the layer as its root, and this machine's network. Returns its output."""
         # The namespace must drop its copies of this machine's mounts, or other tests could not end theirs.
         script = """
-          mount -t overlay overlay -o "$1" "$2"
-          mount -t proc proc "$2/proc"
-          mount --bind /dev "$2/dev"
-          mount --bind /etc/resolv.conf "$2/etc/resolv.conf"
-          cd "$2"; shift 2
+          root=$2
+          mount -t overlay overlay -o "$1" "$root" """ + MOUNT_PROC + """
+          mount --bind /dev "$root/dev"
+          mount --bind /etc/resolv.conf "$root/etc/resolv.conf"
+          cd "$root"; shift 2
           mkdir -p old
           pivot_root . old
           umount -l /old
@@ -280,8 +291,8 @@ class Network:
 BOOT = """
 root=$1 name=$2 options=$3 boot_id=$4
 mount -t overlay overlay -o "$options" "$root"
-mount -t proc proc "$root/proc"
-mount -t sysfs sysfs "$root/sys"
+""" + MOUNT_PROC + """
+mount -t sysfs -o ro sysfs "$root/sys"
 mount -t cgroup2 cgroup2 "$root/sys/fs/cgroup"
 mount -t tmpfs -o mode=755 tmpfs "$root/run"
 mount -t tmpfs -o mode=1777 tmpfs "$root/tmp"
@@ -306,7 +317,7 @@ stderr fd/2
 LINKS
 if [ -n "$boot_id" ]; then
   echo "$boot_id" >"$root/run/boot_id"
-  mount --bind "$root/run/boot_id" "$root/proc/sys/kernel/random/boot_id"
+  mount --bind -o ro "$root/run/boot_id" "$root/proc/sys/kernel/random/boot_id"
 fi
 hostname "$name"
 echo "$name" >"$root/etc/hostname"

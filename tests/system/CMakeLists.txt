@@ -139,6 +139,7 @@ cairn_system_test(manual_test manual_test.py LABELS ci READS deploy docs)
 # Builds earlier releases from the repository's history, once per month.
 cairn_system_test(upgrade_test upgrade_test.py LABELS long NEEDS failing_disk)
 cairn_system_test(monitoring_test monitoring_test.py LABELS ci READS deploy/monitoring tests/system/alert_cases.yml)
+cairn_script_test(NAME hosts_test SCRIPT hosts_test.py LABELS ci system)
 cairn_system_test(join_test join_test.py LABELS ci READS deploy docs)
 cairn_system_test(year_test year_test.py LABELS ci TIMEOUT 2400 READS deploy docs)
 cairn_system_test(versions_test versions_test.py LABELS ci)
@@ -147,7 +148,7 @@ cairn_system_test(packages_test packages_test.py LABELS ci READS deploy)
 cairn_system_test(packages_long_test packages_test.py LABELS long ARGS --long READS deploy)
 # These create the systems that the other tests with hosts wait for, so they start first.
 set_tests_properties(manual_test packages_test PROPERTIES COST 1000)
-set_tests_properties(image_test join_test manual_test packages_test small_cluster_test PROPERTIES TIMEOUT 2400)
+set_tests_properties(hosts_test image_test join_test manual_test packages_test small_cluster_test PROPERTIES TIMEOUT 2400)
 # The portable release: with an old glibc, on Debian 11, on other kernels, and on arm64, for which it is compiled first.
 cairn_system_test(release_test release_test.py LABELS ci TIMEOUT 2400 READS deploy docs)
 cairn_system_test(release_long_test release_test.py LABELS long ARGS --long READS deploy docs)
