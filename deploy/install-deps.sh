@@ -15,7 +15,7 @@ usage: deploy/install-deps.sh [--build] [--package] [--run] [--check] [--test] [
   --package what deploy/build-packages.sh needs beyond that
   --portable  what it needs further with --portable; --test has them too
   --quick   what `tests/run.sh` needs without options: GoogleTest, the fast linters, and a few tools
-  --check   that, and the other linters with Node.js 26, and clang for the fuzzers
+  --check   that, and clang-tidy, clang for the fuzzers, and Node.js 26 with ESLint and TypeScript (deploy/install-linters.sh)
   --test    tools that the system tests of `tests/run.sh --ci` use (fio, rsync, sqlite3, podman, ...)
   --databases  MariaDB and Redis without their services, for deploy/examples/databases.py; --test has them too
   --csi     gRPC and protobuf, to build cairn-csi; --test has them too
@@ -72,7 +72,7 @@ quick_packages=(
 check_packages=(
   "${quick_packages[@]}"
   clang-22 libclang-rt-22-dev llvm-22  # the preset fuzz
-  clang-tidy-22 eslint node-typescript  # tests/style/check.py
+  clang-tidy-22  # tests/style/check.py
   fish zsh  # run the completion scripts
 )
 package_packages=(debhelper dpkg-dev git python3)
@@ -305,7 +305,7 @@ install_packages() {
 }
 
 main() {
-  local packages=() files=() tools=() list_only=false option
+  local packages=() files=() tools=() linters=false list_only=false option
   if [[ $# == 2 && $1 == --sources ]]; then
     possible_sources "$2"
     exit 0
@@ -317,7 +317,7 @@ main() {
       --portable) packages+=("${portable_packages[@]}") ;;
       --run) packages+=("${run_packages[@]}") ;;
       --quick) packages+=("${quick_packages[@]}") ;;
-      --check) packages+=("${check_packages[@]}") tools+=(node) ;;
+      --check) packages+=("${check_packages[@]}") tools+=(node) linters=true ;;
       --test) packages+=("${test_packages[@]}") tools+=(cmake node) ;;
       --databases) packages+=("${database_packages[@]}") ;;
       --csi) packages+=("${csi_packages[@]}") ;;
@@ -333,7 +333,7 @@ main() {
   done
   if [[ ${#packages[@]} == 0 && ${#files[@]} == 0 ]]; then
     packages=("${build_packages[@]}" "${run_packages[@]}" "${check_packages[@]}" "${test_packages[@]}")
-    tools=(gcc cmake node)
+    tools=(gcc cmake node) linters=true
   fi
   mapfile -t packages < <(printf '%s\n' "${packages[@]}" | sed '/^$/d' | sort -u)
   if $list_only; then
@@ -354,6 +354,7 @@ main() {
     say "done"
   fi
   [ ${#tools[@]} = 0 ] || "$(dirname "${BASH_SOURCE[0]}")/install-toolchain.sh" "${tools[@]}"
+  ! $linters || "$(dirname "${BASH_SOURCE[0]}")/install-linters.sh"
 }
 
 main "$@"

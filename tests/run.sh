@@ -221,9 +221,10 @@ run_groups() {
 
 # check_style PHASE OPTION...
 check_style() {
-  local missing
+  local missing status=0
   [ -z "$name_filter" ] || [ -n "$fix" ] || return 0
-  if missing=$(tests/style/check.py --find-tools "${@:2}"); then
+  missing=$(tests/style/check.py --find-tools "${@:2}") || status=$?
+  if [ "$status" != 77 ]; then
     phase "$1" tests/style/check.py ${since:+--since "$since"} "${@:2}"
   else
     skipped+=("the checks of $1: $missing")

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Checks new lines with clang-format, clang-tidy, flake8, shellcheck, ESLint, mypy and tsc, their text for unclear phrases, and
-changed sources for missing includes.
+"""Checks new lines with clang-format, clang-tidy, flake8, shellcheck and mypy, their text for unclear phrases, changed
+sources for missing includes, and the dashboard's page with ESLint and tsc.
 
   check.py [--since COMMIT] [--build DIR] [--tidy-minutes N] [--only PART,...] [--fix] [--find-tools]
 
 Lines are new if they were added after COMMIT or are not committed yet. The default is the newest commit that is at
-least a day older than HEAD. Exit status: 1 if there are findings, 77 if a tool or the history is missing."""
+least a day older than HEAD. Exit status: 1 if there are findings or a tool fails to run, 77 if a tool or the history
+is missing."""
 
 import argparse
 import collections
@@ -18,22 +19,40 @@ import shlex
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Callable
 
 import phrases
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+PAGE = "fs/dashboard/page"
 NEW_FOR_SECONDS = 24 * 3600
 HUNK = re.compile(r"@@ -\S+ \+(\d+)(?:,(\d+))? @@")
-TOOLS_OF_PART = {"format": ["clang-format-22"], "python": ["flake8", "mypy"], "shell": ["shellcheck"], "javascript": ["eslint", "tsc"],
+ESLINT, TSC = (str(ROOT / "node_modules/.bin" / name) for name in ("eslint", "tsc"))  # from package-lock.json
+TOOLS_OF_PART = {"format": ["clang-format-22"], "python": ["flake8", "mypy"], "shell": ["shellcheck"], "javascript": [ESLINT, TSC],
                  "text": [], "includes": [], "tidy": ["clang-tidy-22"]}
+# With these findings, flake8, shellcheck or clang-tidy could not parse the file. So they also count on old lines.
+UNCHECKED_FILE = re.compile(r": (?:E999|E902) |\[(?:SC107[123]|clang-diagnostic-error)\]$")
 FINDING = re.compile(r"(?:\./)?([^:\s][^:]*):(\d+):")
+COMPILER_ERROR = re.compile(FINDING.pattern + r"\d+: error: ")
 
 
-def run(*command: str, text: str = "") -> str:
-    return subprocess.run(command, cwd=ROOT, input=text, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, errors="replace",
-                          check=False).stdout
+class ToolFailed(Exception):
+    """A tool has not done its work, so its silence proves nothing."""
+
+
+def run(*command: str, findings: re.Pattern[str] | None = None) -> str:
+    """Returns the tool's output. Linters exit with 1 if they have findings, but so does a Python or Node.js program that crashes.
+    So that status is accepted only if a line of the output matches `findings`."""
+    try:
+        done = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", check=False)
+    except OSError as error:
+        raise ToolFailed(f"{command[0]} failed to run: {error}") from None
+    has_findings = done.returncode == 1 and findings and any(map(findings.match, done.stdout.splitlines())) and "Traceback (" not in done.stderr
+    if done.returncode != 0 and not has_findings:
+        raise ToolFailed(f"{command[0]} failed to run (status {done.returncode}):\n{(done.stdout[-2000:] + done.stderr[-2000:]).strip()}")
+    return done.stdout
 
 
 def beginning() -> str:
@@ -73,7 +92,7 @@ class Check:
         into = self.findings if into is None else into
         for line in told.splitlines():
             found = FINDING.match(line.replace(f"{ROOT}/", ""))
-            if found and int(found[2]) in self.lines.get(found[1], ()) and ": note:" not in line:
+            if found and (int(found[2]) in self.lines.get(found[1], ()) or UNCHECKED_FILE.search(line)) and ": note:" not in line:
                 into.append(line.replace(f"{ROOT}/", ""))
 
     def misformatted(self) -> dict[str, str]:
@@ -81,8 +100,7 @@ class Check:
         def formatted(path: str) -> str:
             numbers = self.lines[path]
             ranges = zip(sorted(n for n in numbers if n - 1 not in numbers), sorted(n for n in numbers if n + 1 not in numbers))
-            command = ["clang-format-22", *(f"--lines={first}:{last}" for first, last in ranges), path]
-            return subprocess.check_output(command, cwd=ROOT, text=True)
+            return run("clang-format-22", *(f"--lines={first}:{last}" for first, last in ranges), path)
 
         files = [path for path in self.files(".cc", ".h") if self.lines[path]]
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
@@ -103,20 +121,31 @@ class Check:
 
     def python(self) -> None:
         if files := self.files(".py"):
-            self.take(run("flake8", "--max-line-length", "160", "--extend-ignore", "E203,W503", *files))
-        if source := self.files(".py", but="tests/"):
-            self.take(run("mypy", "--ignore-missing-imports", "--disallow-untyped-defs", "--no-error-summary", "--cache-dir", os.devnull,
-                          "--scripts-are-modules", *source))
+            self.take(run("flake8", "--max-line-length", "160", "--extend-ignore", "E203,W503", *files, findings=FINDING))
+        # mypy refuses two modules with the same name, so it runs once per directory from which modules are imported.
+        by_directory = collections.defaultdict(list)
+        for path in self.files(".py", but="tests/"):
+            by_directory[next(above for above in (ROOT / path).parents if not (above / "__init__.py").exists())].append(path)
+        with tempfile.TemporaryDirectory(prefix="cairn-mypy-") as cache:
+            for source in by_directory.values():
+                self.take(run("mypy", "--ignore-missing-imports", "--disallow-untyped-defs", "--no-error-summary", "--cache-dir", cache,
+                              "--scripts-are-modules", *source, findings=FINDING))
 
     def shell(self) -> None:
         if files := self.files(".sh", ".ci/run"):
-            self.take(run("shellcheck", "-x", "-f", "gcc", *files))
+            self.take(run("shellcheck", "-x", "-f", "gcc", *files, findings=FINDING))
 
     def javascript(self) -> None:
-        if files := self.files(".js"):
-            # Node.js of other origins does not look for Debian's modules.
-            self.take(run("env", "NODE_PATH=/usr/share/nodejs", "eslint", "--format", "unix", *files))
-            self.findings += run("tsc", "--project", "fs/dashboard/page").splitlines()
+        """Checks all lines of the page, because a new rule or a new version of a tool also affects old lines."""
+        report = run(ESLINT, "--format", "json", PAGE, *self.files(".js"), findings=re.compile(r"\[\{"))
+        try:
+            results = json.loads(report)
+        except ValueError:
+            raise ToolFailed(f"{ESLINT} failed to run: its report is not JSON:\n{report[-2000:]}") from None
+        for result in results:
+            path = os.path.relpath(result["filePath"], ROOT)
+            self.findings += [f"{path}:{one.get('line', 1)}: {one['message']} [{one['ruleId'] or 'eslint'}]" for one in result["messages"]]
+        self.findings += run(TSC, "--project", PAGE, "--pretty", "false", findings=re.compile(r".*error TS\d+")).splitlines()
 
     def text(self) -> None:
         """Unclear phrases in documents, comments and messages."""
@@ -162,6 +191,8 @@ class Check:
             done = subprocess.run([compiler, "-fsyntax-only", "-w", *shlex.split(" ".join(options)), str(ROOT / path)], cwd=entry["directory"],
                                   capture_output=True, text=True, errors="replace", check=False)
             errors = [line for line in done.stderr.splitlines() if "error: " in line]
+            if done.returncode != 0 and not errors:
+                raise ToolFailed(f"{compiler} failed to run (status {done.returncode}):\n{done.stderr[-2000:].strip()}")
             return f"{path}: does not compile alone: {errors[0].replace(f'{ROOT}/', '')}" if errors else ""
 
         self.findings += filter(None, self.newest_first("includes", look))
@@ -169,7 +200,10 @@ class Check:
     def tidy(self) -> None:
         """Only prints hints, because there is no time for all files. The analyzer takes half a minute per file, so
         run it by hand (docs/internals/testing.md)."""
-        for told in self.newest_first("clang-tidy", lambda path: run("clang-tidy-22", "-quiet", "-p", self.build, "--checks=-clang-analyzer-*", path)):
+        def look(path: str) -> str:
+            return run("clang-tidy-22", "-quiet", "-p", self.build, "--checks=-clang-analyzer-*", path, findings=COMPILER_ERROR)
+
+        for told in self.newest_first("clang-tidy", look):
             self.take(told, self.hints)
 
 
@@ -198,7 +232,10 @@ def main() -> int:
         check.fix()
     for part in parts:
         begin = time.monotonic()
-        getattr(check, part)()
+        try:
+            getattr(check, part)()
+        except ToolFailed as failure:
+            check.findings.append(f"{part}: {failure}")
         print(f"{part}: {time.monotonic() - begin:.0f} s")
     if check.hints:
         print("hints from clang-tidy:", *sorted(set(check.hints)), sep="\n")
@@ -208,4 +245,7 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    try:
+        sys.exit(main())
+    except ToolFailed as failure:
+        sys.exit(str(failure))

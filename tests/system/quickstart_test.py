@@ -96,7 +96,7 @@ class ForeignSystem:
         self.as_root(INSTALL)
         for path, text in (("/etc/containers/containers.conf", CONTAINERS_CONF), ("/usr/local/bin/podman", PODMAN), ("/usr/local/bin/docker", DOCKER)):
             self.as_root(f"printf %s {shlex.quote(text)} >{path}; chmod 755 {path}")
-        shutil.copytree(SOURCE, self.home / "alice/my clone", symlinks=True, ignore=shutil.ignore_patterns("build", ".git", ".cache"))
+        shutil.copytree(SOURCE, self.home / "alice/my clone", symlinks=True, ignore=shutil.ignore_patterns("build", ".git", ".cache", "node_modules"))
         (self.home / "alice/my clone/build/container").mkdir(parents=True)
         self.as_root("chown -R alice: /home/alice")
         pack_builder_base("bookworm", self.home / "base.tar", "--exclude=./dev/*")

@@ -31,7 +31,7 @@ async function send(url, method, limitMs) {
       { method, headers: { Authorization: `Bearer ${localStorage.getItem("token")}` }, signal: deadline.signal });
     const answer = await response.json();
     return response.status === 401 ? { error: answer.error, locked: true } : answer;
-  } catch (error) {
+  } catch {
     return { error: `The dashboard's server does not answer.${method === "POST" ? " The action may have been done anyway." : ""}` };
   } finally {
     clearTimeout(timer);

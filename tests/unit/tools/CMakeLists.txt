@@ -1,6 +1,9 @@
 # The scripts that build and run the tests, on a small project of their own (small_project.py).
 cairn_script_test(NAME build_progress_test SCRIPT build_progress_test.py READS deploy/build-with-progress.sh)
 cairn_script_test(NAME style_test SCRIPT style_test.py READS .clang-format tests/style)
+cairn_script_test(NAME linters_test SCRIPT linters_test.py LABELS ci
+  READS .npmrc deploy/install-linters.sh eslint.config.js fs/dashboard/page/tsconfig.json package-lock.json package.json tests/style)
+cairn_script_test(NAME lock_file_test SCRIPT lock_file_test.py LABELS source READS .npmrc package-lock.json package.json)
 cairn_script_test(NAME upgraded_packages_test SCRIPT upgraded_packages_test.py)
 cairn_script_test(NAME pod_zone_test SCRIPT pod_zone_test.py READS deploy/container/cairn-zone)
 cairn_script_test(NAME budget_test SCRIPT budget_test.py LABELS ci)

@@ -69,6 +69,7 @@ class RunScript(SmallProject):
 
     def test_a_fault_in_the_source_tree_ends_the_run_before_the_build(self):
         self.assertEqual(self.failure_after("tests/style/check.py", '#!/bin/sh\n[ "$1" = --find-tools ]\n'), ["style"])
+        self.assertEqual(self.failure_after("tests/style/check.py", "#!/bin/sh\nexit 1\n"), ["style"])
         self.assertEqual(self.failure_after("tests/helper.py", "raise ValueError\n"), ["release-source"])
         self.assertEqual(self.failure_after("tests/CMakeLists.txt", "cairn_register_test(a COMMAND true LABELS system)\n"), ["configure"])
         self.assertIn("test a needs one tier", (self.root / "build/results-quick/configure.log").read_text())
