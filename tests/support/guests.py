@@ -24,6 +24,7 @@ class Guests:
             self.cluster.mounts.append(mnt)
         words = ["-o", f"tls_dir={self.certificate(name)}{options}"] + (["--subdir", subdir] if subdir else [])
         done = run([CAIRN, "mount", *words, self.cluster.masters(), mnt], check=check)
+        self.cluster.check_group()
         return mnt if check else done
 
 

@@ -8,7 +8,7 @@ import os
 import subprocess
 
 from local_cluster import BIN, PATIENCE, wait_for
-from support.restarts import LONG_SESSIONS, cached_mount
+from support.restarts import LONG_SESSIONS_NO_ELECTIONS, cached_mount
 
 FAULTY_PROCESS = os.path.realpath(os.path.join(BIN, "..", "tests", "libfaulty_process.so"))
 
@@ -26,7 +26,7 @@ def error_of(call, *arguments):
     return 0
 
 
-def start(cluster, settings=LONG_SESSIONS):
+def start(cluster, settings=LONG_SESSIONS_NO_ELECTIONS):
     cluster.configure(settings)
     cluster.up()
 

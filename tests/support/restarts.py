@@ -8,10 +8,11 @@ import os
 import re
 import signal
 
-from local_cluster import CAIRN, PATIENCE, run, wait_for
+from local_cluster import CAIRN, PATIENCE, STEADY, run, wait_for
 
 # A slow restart must not end the session. bench/cluster/pauses.py measures how long restarts take.
 LONG_SESSIONS = {"master": {"cluster": {"session_time": '"10min"'}}}
+LONG_SESSIONS_NO_ELECTIONS = {"master": {**LONG_SESSIONS["master"], **STEADY}}
 
 
 class Mount:

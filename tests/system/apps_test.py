@@ -215,7 +215,6 @@ def two_busy_writers_both_go_on(cluster):
 
 
 def orphans_live_through_a_failover(cluster):
-    cluster.master_count = 3
     cluster.tcp = True
     one, two = two_mounts(cluster)
     put(f"{one}/f", b"first " * 1000)
@@ -275,4 +274,4 @@ def every_end_flushes(cluster):
 
 if __name__ == "__main__":
     main([git_on_both, maildir_delivery, make_on_both, tail_follows_the_other_mount, rsync_in_place, appends_leave_no_gap_and_do_not_overlap,
-          two_busy_writers_both_go_on, orphans_live_through_a_failover, every_end_flushes])
+          two_busy_writers_both_go_on, orphans_live_through_a_failover, every_end_flushes], masters=3)

@@ -12,7 +12,7 @@ import socket
 import struct
 import subprocess
 
-from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import BIN, CAIRN, PATIENCE, main, run, three_masters, wait_for
 from support import other_version
 from support.hosts import hide_other_mounts, reserved_port
 
@@ -177,6 +177,7 @@ def names_command_no_terminal(cluster):
     assert run([CAIRN, "goal", "get", path]).stdout.startswith(path.decode() + ": goal ")
 
 
+@three_masters
 def unlinked_files_live_while_they_are_open(cluster):
     cluster.up()
     mnt = cluster.mount()

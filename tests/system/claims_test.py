@@ -7,12 +7,13 @@ import signal
 import sqlite3
 import subprocess
 
-from local_cluster import CAIRN, PATIENCE, main, wait_for
+from local_cluster import CAIRN, PATIENCE, main, three_masters, wait_for
 from support.dumps import metadata
 from support.restarts import Mount
 from support.tree_tools import assert_consistent, cairn, cairn_json, fails, make_varied_tree, read, refused, start, trash_paths, write
 
 
+@three_masters
 def a_claim_moves_with_its_database(cluster):
     start(cluster, 0)
     first = Mount(cluster, "a", "host=one")
@@ -62,6 +63,7 @@ def a_claim_moves_with_its_database(cluster):
     assert_consistent(cluster)
 
 
+@three_masters
 def claims_are_listed(cluster):
     a, = start(cluster)
     b = cluster.mount("b", "host=two,noadmin")
@@ -93,7 +95,8 @@ def claims_are_listed(cluster):
 def an_import_lists_the_claims(cluster, line):
     """They may have moved since the dump, and their former holders could write as soon as the master starts."""
     cairn("metadata", "dump", f"{cluster.folder}/dump", "--master", cluster.masters())
-    imported = metadata("import", f"{cluster.folder}/dump", "--directory", f"{cluster.folder}/new", "--address", cluster.masters()).stdout
+    address = cluster.programs()["master"]["address"]
+    imported = metadata("import", f"{cluster.folder}/dump", "--directory", f"{cluster.folder}/new", "--address", address).stdout
     assert line in imported and "claim take --force" in imported, imported
 
 
@@ -116,6 +119,7 @@ def a_tree_is_synced_without_its_neighbor(cluster):
     refused("not on a Cairn mount", "sync", "--tree", cluster.folder)
 
 
+@three_masters
 def purge_leaves_nothing(cluster):
     a, b = start(cluster, 2)
     cairn("trash", "set", a, "1d")

@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 import time
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_for, wait_for_data
+from local_cluster import CAIRN, PATIENCE, main, run, three_masters, wait_for, wait_for_data
 from support.tree_tools import read, repeating
 
 PAGE = 4096
@@ -129,6 +129,7 @@ def test_wrong_calls_are_refused_as_locally(cluster):
 
 # ---- copies move no data, and files stay independent
 
+@three_masters
 def test_ten_gigabytes_are_copied_at_once(cluster):
     cluster.up()
     one, two = cluster.mount("one"), cluster.mount("two")
@@ -167,6 +168,7 @@ def test_ten_gigabytes_are_copied_at_once(cluster):
     cluster.umount(two)
 
 
+@three_masters
 def test_shared_chunks_survive_a_killed_server(cluster):
     cluster.up()
     one, two = cluster.mount("one"), cluster.mount("two")
@@ -202,6 +204,7 @@ def healthy(cluster):
     return health and health["total"] == health["healthy"]
 
 
+@three_masters
 def test_no_page_from_before_is_served(cluster):
     cluster.up()
     one, two = cluster.mount("one"), cluster.mount("two")

@@ -290,7 +290,6 @@ def two_mounts_with_what_linux_6_1_has(cluster):
 
 
 def leaders_are_killed(cluster):
-    cluster.master_count = 3
     cluster.tcp = True
     cluster.up()
 
@@ -380,4 +379,4 @@ if __name__ == "__main__":
     SEED, SECONDS, PAUSE_MS = take_option("--seed"), take_option("--seconds"), take_option("--pause") or 0
     main([three_mounts, two_mounts_with_what_linux_6_1_has, leaders_are_killed, mounts_are_stopped, mounts_are_killed,
           processes_of_mounts_are_replaced, all_calls_meet_on_one_file],
-         only_by_name=[a_mount_is_stopped_for_a_minute], is_random=True)
+         only_by_name=[a_mount_is_stopped_for_a_minute], is_random=True, masters=3)

@@ -605,4 +605,4 @@ def likewise_with_what_linux_6_1_has(cluster):
 
 if __name__ == "__main__":
     assert sys.platform == "linux"
-    main([each_kind_of_change_is_seen_at_once, likewise_with_what_linux_6_1_has])
+    main([each_kind_of_change_is_seen_at_once, likewise_with_what_linux_6_1_has], masters=3)

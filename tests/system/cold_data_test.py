@@ -10,7 +10,7 @@ import random
 import shutil
 import sqlite3
 
-from local_cluster import CAIRN, main, run, wait_for, wait_for_data
+from local_cluster import CAIRN, main, run, three_masters, wait_for, wait_for_data
 from support.coded_files import code, forms, uncached, wait_coded
 from support.dumps import check_of, import_into, metadata, rescue, restore_finished, wait_for_dumps
 from support.tree_tools import KIB, MIB, assert_consistent, attempt, cairn, cairn_json, fails, make_directory, read, refused, repeating, start, write
@@ -105,6 +105,7 @@ def with_two_gigabytes(cluster):
     two_lost_servers_are_survived_twice_and_a_third_is_reported(cluster, 2048 * MIB)
 
 
+@three_masters
 def programs_notice_nothing(cluster):
     mnt = set_up(cluster, servers=3)
     other = cluster.mount("other")

@@ -7,7 +7,7 @@ import os
 import struct
 import subprocess
 
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, main, run, three_masters, wait_for
 from support.system_calls import HAS_IDMAP, idmapped, user_namespace
 from support.tree_tools import ALICE, BOB, STAFF, cairn, make_directory, read, refused, repeating, snapshot_names, start, trash_paths, write
 
@@ -116,6 +116,7 @@ def owners_are_known_on_an_idmapped_mount(cluster):
             os.seteuid(0)
 
 
+@three_masters
 def callers_are_known_to_a_mount_in_a_container(cluster, options="rw"):
     make_home(*start(cluster))
     with mounted(f"{cluster.folder}/shared", "-t", "tmpfs", "--make-shared", "shared") as shared:
@@ -134,6 +135,7 @@ def callers_are_known_to_a_mount_in_a_container(cluster, options="rw"):
             container.wait()
 
 
+@three_masters
 def likewise_with_what_linux_6_1_has(cluster):
     callers_are_known_to_a_mount_in_a_container(cluster, "kernel=6.1")
 

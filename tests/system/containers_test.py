@@ -97,4 +97,4 @@ def images_and_containers_live_on_a_mount(cluster):
 
 if __name__ == "__main__":
     hide_other_mounts()
-    main([images_and_containers_live_on_a_mount])
+    main([images_and_containers_live_on_a_mount], masters=3)

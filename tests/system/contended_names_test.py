@@ -213,4 +213,4 @@ def a_directory_that_has_left_a_busy_one_can_be_renamed(one, two):
 
 
 if __name__ == "__main__":
-    main([what_is_replaced_all_the_time_can_be_opened, what_comes_and_goes], only_by_name=[what_is_replaced_1500_times_can_be_opened])
+    main([what_is_replaced_all_the_time_can_be_opened, what_comes_and_goes], only_by_name=[what_is_replaced_1500_times_can_be_opened], masters=3)

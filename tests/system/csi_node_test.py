@@ -402,4 +402,4 @@ if __name__ == "__main__":
           static_volumes_at_the_top_are_offered, a_group_leaves_the_umask_alone, a_failed_change_of_the_group_keeps_the_acls_of_users,
           an_interrupted_change_by_0_4_0_loses_its_acls, the_acls_of_0_4_0_are_removed_once, a_volume_changes_hands_safely,
           only_a_new_pod_restores_the_group, a_waiting_call_is_not_overtaken, nested_directories_fail_over_together],
-         only_by_name=[a_running_plugin_looks_again, a_covered_bind_causes_a_warning])
+         only_by_name=[a_running_plugin_looks_again, a_covered_bind_causes_a_warning], masters=3)

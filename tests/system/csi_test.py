@@ -15,7 +15,7 @@ import urllib.request
 
 from csi_client import ALL_NODES, ONE_NODE, ONE_POD, READERS, Client, Refused, capability
 from csi_plugins import Plugin, plugins
-from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import BIN, CAIRN, PATIENCE, STEADY, main, run, wait_for
 from support.hosts import reserved_port
 from support.tree_tools import assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_varied_tree, read, refused, repeating, write
 
@@ -199,7 +199,7 @@ def volumes_have_their_sizes_and_settings(cluster):
 
 def only_the_first_volume_freezes_the_mounts(cluster):
     port = reserved_port()
-    cluster.configure({"master": {"master": {"http": f'"127.0.0.1:{port}"'}}})
+    cluster.configure({"master": {"master": {"http": f'"127.0.0.1:{port}"'}, **STEADY}, "master-2": STEADY, "master-3": STEADY})
 
     def freezes():
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=PATIENCE) as answer:
@@ -524,11 +524,11 @@ def a_broken_mount_starts_no_pod(cluster):
     with plugins(cluster) as (controller, node):
         volume = controller.create("v").volume_id
         pod, other = (node.publish(volume, name) for name in ("pod", "other"))
-        cluster.signal("master", signal.SIGSTOP)
+        cluster.signal_masters(signal.SIGSTOP)
         wait_for("the condition", lambda: node.NodeGetVolumeStats(volume_id=volume, path=pod).volume_condition.abnormal)
         node.unpublish(volume, other, unstage=False)
         assert node.binds() == [pod]
-        cluster.signal("master", signal.SIGCONT)
+        cluster.signal_masters(signal.SIGCONT)
 
         record = cluster.mount_pids(node.mount)
         os.kill(int(record["guardian_pid"]), signal.SIGSTOP)
@@ -603,4 +603,4 @@ if __name__ == "__main__":
           one_node_writes_at_a_time, a_group_changes_the_files_only_once, killed_calls_leave_nothing, snapshots_return_with_a_volume_that_was_moved_aside,
           a_broken_mount_starts_no_pod, the_certificates_of_a_cluster_are_not_replaced_by_foreign_ones,
           a_locked_snapshot_stays_after_its_deletion, a_class_gives_its_volumes_lists_of_changes, a_class_can_require_a_hard_mount,
-          the_quick_start_needs_no_grpc])
+          the_quick_start_needs_no_grpc], masters=3)

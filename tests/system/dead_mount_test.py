@@ -31,9 +31,10 @@ def uncommitted_bytes_are_not_seen_behind_thousands_of_chunks(cluster, chunks=45
     os.fsync(database)
     open_logs = [open_with(f"{dying}/log{i}", b"A" * BLOCK) for i in range(logs)]
     run([CAIRN, "sync", dying])  # commit everything: synced files may still grow by data that follows
-    master, dying_pid = cluster.pid("master"), int(cluster.mount_pids(dying)["pid"])
-    os.kill(master, signal.SIGKILL)
-    wait_ended("the master", master)
+    masters, dying_pid = list(map(cluster.pid, cluster.master_names())), int(cluster.mount_pids(dying)["pid"])
+    for master in masters:
+        os.kill(master, signal.SIGKILL)
+        wait_ended("a master", master)
 
     def sent():
         return cluster.metrics(dying)["cairn_rpc_client_sent_bytes_total"]
@@ -76,4 +77,4 @@ def uncommitted_bytes_are_not_seen_behind_thousands_of_chunks(cluster, chunks=45
 
 
 if __name__ == "__main__":
-    main([uncommitted_bytes_are_not_seen_behind_thousands_of_chunks])
+    main([uncommitted_bytes_are_not_seen_behind_thousands_of_chunks], masters=3)

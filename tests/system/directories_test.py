@@ -171,8 +171,7 @@ def what_is_renamed_while_it_is_listed_is_seen_once(cluster):
             rename(seen[-1])
             rename(count - 1 - seen[-1])
             if len(seen) == 100:
-                cluster.kill("master")
-                cluster.start("master")
+                cluster.restart_leader()
         assert sorted(seen) == list(range(count))
         for name in os.listdir(f"{mnt}/d"):
             os.unlink(f"{mnt}/d/{name}")
@@ -182,4 +181,4 @@ def what_is_renamed_while_it_is_listed_is_seen_once(cluster):
 if __name__ == "__main__":
     main([directories_outlive_their_names, directory_offsets_stay_while_entries_come_and_go, a_listing_ends_while_the_directory_grows,
           what_is_renamed_while_it_is_listed_is_seen_once, lost_directories_do_not_look_empty],
-         only_by_name=[those_of_a_hundred_thousand_entries_too])
+         only_by_name=[those_of_a_hundred_thousand_entries_too], masters=3)

@@ -11,7 +11,7 @@ import shutil
 import signal
 import urllib.request
 
-from local_cluster import PATIENCE, main, run, wait_ended, wait_for
+from local_cluster import PATIENCE, main, run, single_master, wait_ended, wait_for
 from support.hosts import reserved_port
 from support.restarts import LONG_SESSIONS, Mount
 from support.tree_tools import ALICE, BOB, MIB, as_user, attempt, cairn, cairn_json, make_directory, read, refused, repeating, start, write
@@ -411,6 +411,7 @@ def synced_writes_of_a_dead_mount_are_seen(cluster):
     assert read(f"{cache.path}/large") == b"synced" + FILES["large"][6:]
 
 
+@single_master("an import creates a single master")
 def older_metadata_does_not_bring_back_cached_data(cluster):
     """After an import, a file has the attributes under which it was cached, but the chunkservers have newer data."""
     other, cache = start_with_cache(cluster)
@@ -465,4 +466,4 @@ if __name__ == "__main__":
           wrong_options_are_refused, a_file_that_was_read_during_its_writing_is_cached_later,
           a_file_can_be_warmed_just_after_it_was_written, a_removed_cache_is_made_again, nothing_waits_for_a_frozen_cache_disk,
           a_link_into_the_mount_gives_no_cache],
-         only_by_name=[older_metadata_does_not_bring_back_cached_data])
+         only_by_name=[older_metadata_does_not_bring_back_cached_data], masters=3)

@@ -223,8 +223,7 @@ def a_file_keeps_its_rights_with_its_last_name(cluster):
         os.fsync(f.fileno())
     assert read(f"{guest}/object") == b"one two"
     with open(f"{guest}/object", "ab", buffering=0) as f:
-        cluster.kill("master")
-        cluster.start("master")
+        cluster.restart_leader()
         f.write(b" three")
         os.fsync(f.fileno())
     assert read(f"{mnt}/shared/object") == b"one two three"
@@ -402,8 +401,7 @@ def what_is_open_stays_so_with_the_next_master(cluster):
     time.sleep(0.5)
     os.mkdir(f"{mnt}/later")
     run([CAIRN, "sync", mnt])
-    cluster.kill("master")
-    cluster.start("master")
+    cluster.restart_leader()
     for f, text in ((old, b"old"), (made, b"before"), (gone, b"before")):
         f.seek(0)
         assert f.read() == text
@@ -417,8 +415,8 @@ def what_is_open_stays_so_with_the_next_master(cluster):
     # The new leader gets a change before the mount has reported its leases.
     assert read(f"{guest}/old") == b"old and after"
     process = stop(cluster, int(cluster.mount_pids(guest)["pid"]))
-    cluster.kill("master")
-    cluster.start("master")
+    cluster.restart_leader()
+    cluster.status()  # waits for a leader
     exports(cluster, "list")
     change_and_continue(cluster, process, "remove", "/d", "--client", "guest")
     wait_for_data("the end of the access", lambda: not os.path.exists(f"{guest}/old"))
@@ -631,9 +629,8 @@ def wrong_words_are_explained(cluster):
     done = run([CAIRN, "export", "list", "--master", cluster.masters()], check=False,
                env={**os.environ, "CAIRN_TLS_DIR": Guests(cluster).certificate("guest")})
     assert done.returncode == 1 and "admin" in done.stdout, done.stdout
-    log_file = os.path.join(cluster.dir, "log", "master.log")
-    wait_for("the refusal in the log", lambda: b"audit.refused" in read(log_file))
-    log = read(log_file).decode()
+    wait_for("the refusal in the log", lambda: "audit.refused" in cluster.master_log())
+    log = cluster.master_log()
     assert re.search(r'audit.done method=set_export peer=\S+ name="?local.* request=.*client = .*"a', log), log[-3000:]
     assert log.count("audit.done method=set_export") == 1, "a list was noted as a change"
     assert re.search(r'audit.refused method=set_export peer=\S+ name="?guest', log), log[-3000:]
@@ -647,4 +644,4 @@ if __name__ == "__main__":
           root_of_a_guest_is_not_root, a_guest_is_as_fast_as_others,
           what_is_open_stays_so_with_the_next_master, a_user_in_a_namespace_of_his_own_is_himself, an_inner_export_keeps_its_rule,
           rights_follow_a_directory_that_moves, the_manuals_example_keeps_an_administrator_and_refusals_name_their_export,
-          wrong_words_are_explained], tcp=True)
+          wrong_words_are_explained], tcp=True, masters=3)

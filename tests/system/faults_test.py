@@ -13,7 +13,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
+from local_cluster import CAIRN, PATIENCE, main, run, three_masters, wait_ended, wait_for, wait_for_data
 
 MIB = 1 << 20
 # With these options, no call gives up while the master is stopped, and close() always waits for the chunkservers.
@@ -97,6 +97,7 @@ def a_chunkserver_stopped_does_not_hang_anybody(cluster):
     cluster.signal("chunkserver-3", signal.SIGCONT)
 
 
+@three_masters
 def small_files_do_not_need_a_stopped_chunkserver(cluster, chunkservers=3):
     """tests/sim/end_to_end_test.cc checks how long they wait."""
     cluster.chunkservers = chunkservers
@@ -115,6 +116,7 @@ def small_files_do_not_need_a_stopped_chunkserver(cluster, chunkservers=3):
             assert f.read() == block(i, 5000)
 
 
+@three_masters
 def small_files_do_not_need_one_of_four(cluster):
     small_files_do_not_need_a_stopped_chunkserver(cluster, 4)
 
@@ -285,9 +287,10 @@ def fails_with_eio(action):
     raise AssertionError("it succeeded without a master")
 
 
+@three_masters
 def data_waits_for_the_master_as_long_as_it_is_away(cluster):
     cluster.up()
-    master = cluster.pid("master")
+    masters = list(map(cluster.pid, cluster.master_names()))
     mnt, patient = cluster.mount(options="master_timeout=5"), cluster.mount("patient")
     # A mount may know all names of a directory. It has to ask for the target of another mount's link.
     os.symlink("target", f"{mnt}/for-patient")
@@ -299,8 +302,9 @@ def data_waits_for_the_master_as_long_as_it_is_away(cluster):
     # The first writes get the leases. Those after the master's end cannot be committed.
     half_written.write(block(2)[:1000])
     unsent.write(block(0)[:1000])
-    os.kill(master, signal.SIGKILL)
-    wait_ended("the master", master)
+    for master in masters:
+        os.kill(master, signal.SIGKILL)
+        wait_ended("a master", master)
     begin = time.monotonic()
     half_written.write(block(2)[1000:])
     unsent.write(block(0)[1000:5000])
@@ -326,6 +330,7 @@ def data_waits_for_the_master_as_long_as_it_is_away(cluster):
         assert f.read() == block(0)[:5000]
 
 
+@three_masters
 def a_writer_killed_in_mid_write_leaves_one_answer(cluster):
     cluster.up()
     one = cluster.mount("one", "norestart")
@@ -414,6 +419,7 @@ def flip(folder, needle):
             f.write(bytes([needle[0] ^ 0xFF]))
 
 
+@three_masters
 def a_flipped_byte_is_found_and_repaired(cluster):
     cluster.up()
     mnt = cluster.mount()

@@ -11,7 +11,7 @@ import stat
 import subprocess
 import time
 
-from local_cluster import BIN, CAIRN, PATIENCE, device_for_everybody, main, run, wait_ended, wait_for
+from local_cluster import BIN, CAIRN, PATIENCE, device_for_everybody, main, run, three_masters, wait_ended, wait_for
 from support.hosts import hide_other_mounts
 from support.system_calls import LIBC, checked, outcome, same_as_locally
 
@@ -63,6 +63,7 @@ def inodes_used(mount):
     return space.f_files - space.f_ffree
 
 
+@three_masters
 def files_without_a_name(cluster):
     cluster.up()
     one, two = cluster.mount("one", "norestart"), cluster.mount("two")
@@ -70,8 +71,8 @@ def files_without_a_name(cluster):
     # The masters restart while it is open and partly written.
     fd = unnamed(one)
     os.write(fd, b"first ")
-    cluster.kill("master")
-    cluster.start("master")
+    cluster.kill_masters()
+    cluster.start_masters()
     os.write(fd, b"second")
     os.fsync(fd)
     link_of(fd, f"{one}/named")
@@ -98,6 +99,7 @@ def files_without_a_name(cluster):
 
 # ---- subdirectory mounts
 
+@three_masters
 def a_subdirectory_is_a_root(cluster):
     cluster.up()
     whole = cluster.mount("whole")
@@ -147,6 +149,7 @@ def as_nobody(*args):
                           check=False)
 
 
+@three_masters
 def ordinary_users_mount_too(cluster):
     with device_for_everybody():
         mounts_of_nobody(cluster)
@@ -197,6 +200,7 @@ def mounts_of_nobody(cluster):
     assert done.returncode == 1 and f"{whole}: not synced" in done.stdout, done.stdout
 
 
+@three_masters
 def words_of_mount_hold(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -219,6 +223,7 @@ def words_of_mount_hold(cluster):
 
 # ---- times
 
+@three_masters
 def times_follow_each_other(cluster, seconds=4):
     """make(1) relies on this, under any load, and also while the mount adjusts its estimate of the master's clock.
     It does so at least every 3 s."""
@@ -261,6 +266,7 @@ def times_go_back_after_a_wrong_clock(cluster):
         assert after.st_mtime < time.time() and after.st_ctime_ns != before.st_ctime_ns, change
 
 
+@three_masters
 def times_follow_each_other_for_longer(cluster):
     times_follow_each_other(cluster, 10)
 
@@ -307,6 +313,7 @@ def relative_access_times(folder):
     return out
 
 
+@three_masters
 def access_times(cluster):
     cluster.up()
     mnt, other, never = cluster.mount(), cluster.mount("other"), cluster.mount("never", "noatime")

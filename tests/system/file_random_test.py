@@ -19,7 +19,7 @@ import sys
 import time
 import traceback
 
-from local_cluster import main, run, wait_ended, wait_for
+from local_cluster import main, run, three_masters, wait_ended, wait_for
 from support.file_model import PAGE, ZEROS, FileModel, pages_of
 from support.system_calls import KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE, fallocate
 
@@ -509,17 +509,20 @@ def on_one_mount(cluster):
     random_calls(cluster, mounts_of(cluster, [""]), 600)
 
 
+@three_masters
 def on_two_mounts_by_turns(cluster):
     random_calls(cluster, mounts_of(cluster, ["", ""]), 400)
 
 
+@three_masters
 def on_two_mounts_with_what_linux_6_1_has(cluster):
     random_calls(cluster, mounts_of(cluster, ["kernel=6.1", "kernel=6.1"]), 300)
 
 
+@three_masters
 def while_servers_die(cluster):
     """A chunkserver or the leading master is killed, and restarted when the mounts have noticed."""
-    cluster.master_count, cluster.tcp = 3, True
+    cluster.tcp = True
     mounts = mounts_of(cluster, ["", ""])
     chooser = random.Random(ARGUMENTS["seed"])
     victims = itertools.cycle(("chunkserver", "leader", "chunkserver", "leader", "chunkserver"))
@@ -554,6 +557,7 @@ def after_the_mount_was_killed(cluster):
     crashes(cluster, 1, 150)
 
 
+@three_masters
 def after_one_of_two_mounts_was_killed(cluster):
     crashes(cluster, 2, 150)
 

@@ -10,7 +10,7 @@ import signal
 import subprocess
 import tempfile
 
-from local_cluster import CAIRN, main, run, wait_ended, wait_for, wait_for_data
+from local_cluster import CAIRN, main, run, three_masters, wait_ended, wait_for, wait_for_data
 from support.system_calls import COLLAPSE, INSERT, KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE, fallocate, outcome
 
 PAGE = 4096
@@ -145,6 +145,7 @@ def test_what_is_reserved_counts_as_locally(cluster):
     both(cluster, reserving_calls)
 
 
+@three_masters
 def test_what_is_reserved_is_missing_elsewhere(cluster):
     cluster.configure({"chunkserver": {"store": {"reserve": '"1MiB"'}}})
     for i in (1, 2, 3):
@@ -275,6 +276,7 @@ def test_many_calls_give_what_they_give_locally(cluster):
 
 # ---- two mounts, and tools
 
+@three_masters
 def test_the_other_mount_sees_it_at_once(cluster):
     cluster.up()
     one, two = cluster.mount("one"), cluster.mount("two")
@@ -320,6 +322,7 @@ def killed_in(cluster, mount, call, *args):
     os.waitpid(child, 0)
 
 
+@three_masters
 def test_who_is_killed_while_it_asks_harms_nobody(cluster):
     """The reply arrives when no process waits for it, and the kernel may still have the old data."""
     cluster.up()
@@ -355,6 +358,7 @@ def test_a_sparse_copy_takes_no_more_than_the_file(cluster):
     cluster.umount(mount)
 
 
+@three_masters
 def test_a_failed_direct_write_keeps_the_data_of_others(cluster):
     cluster.up()
     one, two = cluster.mount("one"), cluster.mount("two")
@@ -373,6 +377,7 @@ def test_a_failed_direct_write_keeps_the_data_of_others(cluster):
             assert os.fstat(theirs.fileno()).st_size == 0
 
 
+@three_masters
 def test_the_last_cached_page_keeps_the_data_of_others(cluster):
     """The kernel clears that page from the size that it knows."""
     def store(_, mapping):
@@ -396,6 +401,7 @@ def test_the_last_cached_page_keeps_the_data_of_others(cluster):
                 assert os.pread(fd, 1000, 100) == b"b" * 1000, number
 
 
+@three_masters
 def test_a_lookup_after_chmod_keeps_the_data_of_others(cluster):
     """That lookup repeats the size that the kernel knows. The last page still has the data past that size."""
     cluster.up()

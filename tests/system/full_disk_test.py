@@ -9,7 +9,7 @@ import random
 import shutil
 import sqlite3
 
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, main, run, three_masters, wait_for
 from support.filling import MIB, SETTINGS, block, check_file, drop_cache, write_file
 
 
@@ -45,6 +45,7 @@ def free_of_all(cluster):
     return [s["free_bytes"] for s in cluster.status()["servers"]]
 
 
+@three_masters
 def a_full_cluster_says_so_and_recovers(cluster):
     cluster.configure(SETTINGS)
     for i in (1, 2, 3):

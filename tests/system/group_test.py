@@ -13,13 +13,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cut_off import in_own_network
-from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
+from local_cluster import BIN, CAIRN, PATIENCE, STEADY, main, run, wait_ended, wait_for, wait_for_data
 from support.failovers import Worker, ask, go_on, group_of, other_leader, quiet, voters
 
 MASTER = os.path.join(BIN, "cairn-master")
 MIB = 1 << 20
-# For tests in which no leader dies: a master that gets no processor for a while causes no election.
-STEADY = {"consensus": {"election_timeout": '"60s"'}}
 
 
 def log_of(cluster, name):

@@ -88,7 +88,7 @@ def calls_wait_for_the_master_but_signals_and_df_do_not(cluster):
         size = run(["df", "--output=size", mnt], **NOBODY).stdout
         os.chmod(other, 0o700)  # the first mount does not learn the new mode
         cluster.umount(other)
-        cluster.kill("master")
+        cluster.kill_masters()
         go(*jobs[1:], victims[1])
         wait_for_outage(cluster, "masters", 5)
         go(victims[0], outsider)
@@ -139,7 +139,7 @@ def a_replaced_process_waits_for_the_master_and_releases_killed_programs(cluster
         writer = programs.prepare(f"{mnt}/log", "os.write(f, b' second'); os.fsync(f)",
                                   "f = os.open(path, os.O_WRONLY | os.O_CREAT); os.write(f, b'first')")
         victims = [programs.prepare(mnt, "os.statvfs(path + '/log')"), programs.prepare(mnt, "os.listdir(path + '/absent')")]
-        cluster.kill("master")
+        cluster.kill_masters()
         go(writer, victims[0])
         wait_for_outage(cluster, "masters", 1)
         old = cluster.mount_pids(mnt)["pid"]
@@ -160,7 +160,7 @@ def the_mount_ends_during_an_outage(cluster):
     with Programs() as programs:
         callers = [programs.prepare(f"{mnt}/absent", "os.stat(path)") for mnt in (signalled, replaced, unmounted)]
         records = [cluster.mount_pids(mnt) for mnt in (signalled, replaced, unmounted)]
-        cluster.kill("master")
+        cluster.kill_masters()
         go(*callers)
         os.kill(int(records[1]["pid"]), signal.SIGKILL)
         wait_for_outage(cluster, "masters", 3)
@@ -202,4 +202,4 @@ def full_disks_and_lost_chunks_give_errors(cluster):
 if __name__ == "__main__":
     main([calls_wait_for_the_master_but_signals_and_df_do_not, calls_wait_for_chunkservers_also_after_a_remount,
           a_replaced_process_waits_for_the_master_and_releases_killed_programs, the_mount_ends_during_an_outage,
-          full_disks_and_lost_chunks_give_errors])
+          full_disks_and_lost_chunks_give_errors], masters=3)

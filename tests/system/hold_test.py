@@ -7,17 +7,17 @@ import socket
 import subprocess
 import unittest.mock
 
-from local_cluster import CAIRN, PATIENCE, Cluster, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, Cluster, main, run, three_masters, wait_for
 from support.hosts import reserved_port
 from support.restart_checks import error_of, get, keeps_what_is_open, start
-from support.restarts import LONG_SESSIONS, Mount
+from support.restarts import LONG_SESSIONS_NO_ELECTIONS, Mount
 from support.tree_tools import write
 
 
 class Node:
     """`cairn hold`, and the mounts that use it, like the pods of one machine."""
 
-    def __init__(self, cluster, *options, settings=LONG_SESSIONS, mount_options=()):
+    def __init__(self, cluster, *options, settings=LONG_SESSIONS_NO_ELECTIONS, mount_options=()):
         start(cluster, settings)
         self.cluster, self.path, self.processes = cluster, f"{cluster.folder}/mnt", []
         cluster.mounts.append(self.path)
@@ -64,6 +64,7 @@ class Node:
             process.wait()
 
 
+@three_masters
 def a_held_mount_survives_its_pods(cluster):
     with Node(cluster) as node:
         other = cluster.mount("other")
@@ -89,6 +90,7 @@ def a_held_mount_survives_its_pods(cluster):
         assert pods[-1].wait(PATIENCE) == 0 and not os.path.ismount(node.path)
 
 
+@three_masters
 def a_pod_that_comes_too_late_reports_the_losses(cluster):
     with Node(cluster, settings={}) as node:
         servers, _ = node.prepare("local", "up", "--dir", cluster.dir)
@@ -116,6 +118,7 @@ def a_pod_that_comes_too_late_reports_the_losses(cluster):
         cluster.umount(node.path)
 
 
+@three_masters
 def signals_during_a_handover_lose_nothing(cluster):
     """Stopped chunkservers keep the process from syncing, so it hands over with unwritten data."""
     def stop_with_unwritten_data(mount, name, begin, meanwhile):
@@ -154,6 +157,7 @@ def a_holder_does_not_wait_forever(cluster):
         cluster.umount(node.path)
 
 
+@three_masters
 def a_standby_serves_between_pods_that_stay(cluster):
     stay = ("--stay", f"{PATIENCE}s")
     with Node(cluster, "--standby", *stay, mount_options=("-omaster_timeout=1h", *stay)) as node:
@@ -191,6 +195,7 @@ def a_standby_serves_between_pods_that_stay(cluster):
         assert pods[-1].wait(PATIENCE) == 0
 
 
+@three_masters
 def a_failing_standby_leaves_the_mount_to_the_next_pod(cluster):
     with Node(cluster, "--standby") as node:
         other, (pod, _) = cluster.mount("other"), node.pod()
@@ -209,6 +214,7 @@ def a_failing_standby_leaves_the_mount_to_the_next_pod(cluster):
         keeps_what_is_open(f"{node.path}/d", f"{other}/d", fail_then_succeed)
 
 
+@three_masters
 def the_last_of_pod_and_hold_unmounts(cluster):
     with Node(cluster, "--standby", "--stay", "1", mount_options=("--stay", "1")) as node:
         other = cluster.mount("other")

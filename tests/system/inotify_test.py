@@ -396,4 +396,4 @@ if __name__ == "__main__":
           lsyncd_and_chokidar_miss_nothing, no_replay_reaches_the_tree_through_kills_and_remounts,
           a_list_that_returns_repeats_no_events, a_watch_needs_no_cached_parents_and_no_rights_of_root, moves_keep_their_events_without_cached_parents,
           a_root_that_only_leads_to_an_export_is_not_silent, fanotify_is_heard_and_hidden_watchers_are_logged_once,
-          the_option_says_what_it_needs], masters=3 if "CAIRN_KILLS" in os.environ else 1)
+          the_option_says_what_it_needs], masters=3)

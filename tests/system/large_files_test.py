@@ -4,7 +4,7 @@ requests. Temporary files that are removed before they are written back do not c
 import os
 import random
 
-from local_cluster import CAIRN, main, run
+from local_cluster import CAIRN, main, run, three_masters
 from support.system_calls import KEEP_SIZE, PUNCH_HOLE, fallocate
 
 CHUNK = 64 << 20
@@ -33,6 +33,7 @@ def assert_blocks(path, count):
     assert not wrong, f"{len(wrong)} of {count} blocks are not what was written, the first one at {wrong[0]}"
 
 
+@three_masters
 def test_many_chunks_are_synced_at_once(cluster):
     """More chunks than fit into one command of the masters' log."""
     cluster.up()
@@ -44,6 +45,7 @@ def test_many_chunks_are_synced_at_once(cluster):
     assert_blocks(f"{other}/image", 7000)
 
 
+@three_masters
 def test_what_is_removed_is_no_loss(cluster):
     """They are removed before they are written back. No data is lost, so the log must not report any loss."""
     cluster.up()
@@ -84,6 +86,7 @@ def test_a_sparse_image_costs_few_requests(cluster):
     assert requests(cluster, mount) - before < 100
 
 
+@three_masters
 def test_random_reads_of_a_large_file_ask_no_master(cluster):
     cluster.up()
     mount, other = cluster.mount(), cluster.mount("other")

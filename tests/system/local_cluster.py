@@ -3,6 +3,7 @@ mounts and processes of a test are always removed at its end."""
 
 import contextlib
 import fcntl
+import inspect
 import json
 import os
 import shutil
@@ -14,6 +15,7 @@ import sys
 import tempfile
 import time
 import traceback
+from collections.abc import Callable
 
 from support import races
 
@@ -23,6 +25,10 @@ CAIRN = os.path.join(BIN, "cairn")
 PATIENCE = 180
 # The servers of Cluster.start(). They are children of this process, so tests/runner/measure.py cannot see their crashes.
 own_servers = []
+# Settings of masters, for tests in which no leader dies: a master that gets no processor for a while causes no election.
+STEADY = {"consensus": {"election_timeout": '"60s"'}}
+
+Test = Callable[["Cluster"], None]
 
 
 def crashed_servers():
@@ -101,6 +107,7 @@ class Cluster:
         self.tcp = tcp
         self.disks = []
         self.inside = {}  # by program: a command prefix with which it is started
+        self.mounts_need_group = False  # see check_group()
 
     def configure(self, settings):
         """Creates a new cluster with these settings: {program: {section: {key: value as in TOML}}}. "chunkserver"
@@ -167,6 +174,27 @@ class Cluster:
     def kill(self, name):
         self.signal(name, signal.SIGKILL)
 
+    def master_names(self) -> list[str]:
+        return [name for name in self.programs() if name.split("-")[0] == "master"]
+
+    def signal_masters(self, number: int) -> None:
+        for name in self.master_names():
+            self.signal(name, number)
+
+    def kill_masters(self) -> None:
+        """Causes an outage. If only one master of a group is killed, another one takes over."""
+        self.signal_masters(signal.SIGKILL)
+
+    def start_masters(self) -> None:
+        for name in self.master_names():
+            self.start(name)
+
+    def restart_leader(self) -> None:
+        """Does not wait for the next leader."""
+        name = wait_for("a leader", self.leader)
+        self.kill(name)
+        self.start(name)
+
     def masters(self):
         """The addresses of all masters, in the format of --master."""
         return ",".join(p["address"] for name, p in self.programs().items() if name.split("-")[0] == "master")
@@ -209,7 +237,17 @@ class Cluster:
         os.makedirs(path, exist_ok=True)
         self.mounts.append(path)
         run([CAIRN, "mount", self.masters(), path, *(["-o", options] if options else [])])
+        self.check_group()
         return path
+
+    def check_group(self) -> None:
+        """Mounts must meet on a group of masters. There, a reply waits for the followers, and other messages overtake it."""
+        if not self.mounts_need_group or self.master_count > 1:
+            return
+        with open("/proc/self/mountinfo", errors="replace") as f:
+            # By device, because a bind mount is not another mount.
+            mounted = {fields[2]: fields[4] for fields in map(str.split, f) if "fuse.cairn" in fields and fields[4] in self.mounts}
+        assert len(mounted) < 2, f"{' and '.join(mounted.values())} meet on one master: mark the test with @three_masters or @single_master"
 
     def with_disk_cache(self, name, options=""):
         """Returns the options, with a disk cache that belongs to the mount of this name."""
@@ -279,6 +317,14 @@ class Cluster:
                     text += f"--- {name}\n{''.join(f.readlines()[-last_lines:])}\n"
         return text
 
+    def master_log(self) -> str:
+        """The logs of all masters, because any of them may have been the leader."""
+        text = ""
+        for name in self.master_names():
+            with open(os.path.join(self.dir, "log", name + ".log"), errors="replace") as f:
+                text += f.read()
+        return text
+
     def logs(self):
         print(self.log_text(15), end="", file=sys.stderr)
 
@@ -294,10 +340,25 @@ class Cluster:
             assert not wrong, f"{name}: {len(wrong)} times: {wrong[0]}"
 
 
+def three_masters(test: Test) -> Test:
+    """Marks a test that needs a group of masters, in a script whose other tests do not."""
+    vars(test)["masters"] = 3
+    return test
+
+
+def single_master(reason: str) -> Callable[[Test], Test]:
+    """Marks a test in which mounts meet on a single master on purpose."""
+    def mark(test: Test) -> Test:
+        vars(test).update(masters=1, single_master_reason=reason)
+        return test
+
+    return mark
+
+
 def place_in(test, error):
     """The last line of the test's file that ran before the error. An `assert` without a message needs it."""
     frames = traceback.extract_tb(error.__traceback__)
-    frame = ([f for f in frames if f.filename == test.__code__.co_filename] or frames)[-1]
+    frame = ([f for f in frames if f.filename == inspect.unwrap(test).__code__.co_filename] or frames)[-1]
     return f"line {frame.lineno}: {frame.line[:150]}"
 
 
@@ -313,10 +374,12 @@ def main(tests, only_by_name=(), masters=1, tcp=False, is_random=False):
     for test in [*tests, *only_by_name]:
         if test.__name__ not in wanted:
             continue
-        cluster = Cluster(masters=masters, tcp=tcp)
+        cluster = Cluster(masters=getattr(test, "masters", masters), tcp=tcp)
+        cluster.mounts_need_group = not hasattr(test, "single_master_reason")
         begin = time.monotonic()
         try:
             test(cluster)
+            cluster.check_group()  # for mounts that the test has started without Cluster.mount()
             cluster.check_logs()
             assert not crashed_servers(), f"crashed: {crashed_servers()}"
             print(f"ok      {test.__name__} ({time.monotonic() - begin:.1f} s)", flush=True)

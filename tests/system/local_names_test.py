@@ -142,7 +142,7 @@ def a_restart_of_the_master_loses_nothing(cluster):
         for life in range(3):
             make(life, range(300))
             run([CAIRN, "sync", here])
-            cluster.kill("master")
+            cluster.kill_masters()
             make(life, [300])  # it needs no master
             # Once a change has been unreported for a second, later ones wait for a master.
             making = thread.submit(make, life, range(301, 350))
@@ -221,7 +221,7 @@ def the_original_of_a_lost_copy_stays(cluster):
     for name in ("removed", "renamed", "copy"):
         os.mknod(f"{mnt}/{name}")
     run([CAIRN, "sync", mnt])
-    servers = [name for name in cluster.programs() if name != "master"]
+    servers = [name for name in cluster.programs() if name.startswith("chunkserver")]
     for name in servers:
         cluster.signal(name, signal.SIGSTOP)
     # This process must not have the file open: its children would wait for the stopped mount when they close it.
@@ -233,7 +233,7 @@ def the_original_of_a_lost_copy_stays(cluster):
     for name in servers:
         cluster.signal(name, signal.SIGCONT)
     os.stat(f"{other}/copy")  # ends the session
-    cluster.signal("master", signal.SIGSTOP)
+    cluster.signal_masters(signal.SIGSTOP)
     os.kill(pid, signal.SIGCONT)
 
     def lock_and_unlock():
@@ -243,7 +243,7 @@ def the_original_of_a_lost_copy_stays(cluster):
     with concurrent.futures.ThreadPoolExecutor(3) as threads:
         calls = [threads.submit(os.unlink, f"{mnt}/removed"), threads.submit(os.rename, f"{mnt}/renamed", f"{mnt}/done"), threads.submit(lock_and_unlock)]
         wait_for("the calls to arrive", lambda: cluster.metrics(mnt)["cairn_fuse_requests_waiting"] >= len(calls))
-        cluster.signal("master", signal.SIGCONT)
+        cluster.signal_masters(signal.SIGCONT)
     writer.communicate()
     assert [call.exception() and call.exception().errno for call in calls] == [errno.EIO, errno.EIO, None]
     assert sorted(os.listdir(mnt)) == ["copy", "removed", "renamed"]
@@ -299,4 +299,4 @@ if __name__ == "__main__":
     main([other_mounts_see_it_at_once, a_killed_mount_loses_only_the_end, a_new_name_of_what_was_synced_is_on_disk,
           a_restart_of_the_master_loses_nothing, a_log_outlives_its_mount,
           chattr_has_names_and_data_on_disk_at_once, the_original_of_a_lost_copy_stays, mv_keeps_its_source_if_copies_are_lost,
-          a_command_leaves_a_loss_to_the_next_fsync])
+          a_command_leaves_a_loss_to_the_next_fsync], masters=3)

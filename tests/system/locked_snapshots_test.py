@@ -9,7 +9,7 @@ import subprocess
 import time
 from datetime import datetime
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, three_masters, wait_for
 from support.dumps import import_into, metadata
 from support.guests import Guests
 from support.mirrors import pull_once, second_site, serving
@@ -29,6 +29,7 @@ def warnings(cluster):
     return [warning["code"] for warning in cluster.status()["coded_warnings"]]
 
 
+@three_masters
 def the_manual_brings_a_tree_back_after_an_attack(cluster):
     cluster.tcp = True
     mnt, = start(cluster)

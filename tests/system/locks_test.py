@@ -210,7 +210,7 @@ def two_mounts_are_like_a_local_directory(cluster):
 # ---- two mounts and a file on them
 
 class Pair:
-    def __init__(self, cluster, masters=1, options=""):
+    def __init__(self, cluster, options=""):
         cluster.up()
         self.cluster = cluster
         self.mounts = [cluster.mount("a", options), cluster.mount("b")]
@@ -601,4 +601,4 @@ if __name__ == "__main__":
         sys.argv[1:3] = []
         main([an_election_keeps_locks], masters=3)
     else:
-        main(TESTS)
+        main(TESTS, masters=3)

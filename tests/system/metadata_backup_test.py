@@ -8,7 +8,7 @@ import socket
 import threading
 import time
 
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, main, run, single_master, wait_for
 from support.dumps import addresses, check_of, content, dumps_kept, import_into, make_tree, metadata, rescue, restore_finished, snapshot, wait_for_dumps
 
 
@@ -45,6 +45,7 @@ def chunks_held(cluster):
     return sum(server["chunks"] for server in cluster.status()["servers"])
 
 
+@single_master("a recovery creates a single master")
 def all_masters_lost_last_export_at_hand(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -155,6 +156,7 @@ def write(path, text):
     wait_for(f"{path} to be written", done)
 
 
+@single_master("a recovery creates a single master")
 def mounts_live_through_several_recoveries_from_one_export(cluster, recoveries=2):
     """The dump does not know of the previous recovery, whose sessions, terms and log time must not be reused."""
     cluster.up()
@@ -183,6 +185,7 @@ def mounts_live_through_several_recoveries_from_one_export(cluster, recoveries=2
         cluster.umount(path)
 
 
+@single_master("a recovery creates a single master")
 def mounts_live_through_five_recoveries(cluster):
     mounts_live_through_several_recoveries_from_one_export(cluster, 5)
 
@@ -233,6 +236,7 @@ def change_interval(cluster, old, new):
         f.write(text.replace(f'interval = "{old}"', f'interval = "{new}"'))
 
 
+@single_master("a recovery creates a single master")
 def every_master_and_every_export_lost(cluster):
     cluster.configure({"master": {"rescue": {"interval": '"1s"'}}})
     cluster.up()
@@ -351,6 +355,7 @@ def a_rescue_follows_later_writes(cluster):
     run([CAIRN, "fsck", "--master", cluster.masters()])
 
 
+@single_master("a recovery creates a single master")
 def a_large_cluster_is_rescued_from_a_dump_and_the_log(cluster):
     cluster.configure({"master": {"rescue": {"interval": '"1s"', "dump_rate": "1"}}})
     cluster.up()

@@ -10,7 +10,7 @@ import signal
 import socket
 import subprocess
 
-from local_cluster import CAIRN, PATIENCE, main, wait_for
+from local_cluster import CAIRN, PATIENCE, main, three_masters, wait_for
 from support.mirrors import serving, wait_rounds
 from support.tree_tools import MIB, cairn, make_directory, read, start, write
 
@@ -32,6 +32,7 @@ def make_snapshot(mount):
     return f"{mount}/db/.snapshots/one"
 
 
+@three_masters
 def nohup_protects_commands_from_a_logout(cluster):
     mount, = start(cluster)
     with process_group("nohup", CAIRN, "send", make_snapshot(mount), stdout=subprocess.PIPE) as send:

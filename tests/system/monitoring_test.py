@@ -108,8 +108,8 @@ def what_the_cluster_says_is_understood(cluster):
     ports = {name: reserved_port() for name in ("master", "chunkserver-1", "chunkserver-2", "chunkserver-3")}
     cluster.configure({name: {name.split("-")[0]: {"http": f'"127.0.0.1:{port}"'}} for name, port in ports.items()})
     cluster.up()
-    mnt = cluster.mount()
-    with open(f"{mnt}/file", "wb") as f:
+    mount = Mount(cluster)
+    with open(f"{mount.path}/file", "wb") as f:
         f.write(b"x" * 100000)
     with open(os.path.join(MONITORING, "dashboard.json")) as f:
         panels = json.load(f)["panels"]
@@ -127,7 +127,6 @@ def what_the_cluster_says_is_understood(cluster):
                      "min(cairn_tls_certificate_expires_timestamp_seconds) - time() > 86400"):
             wait_for(fact, lambda fact=fact: prom.series(fact))  # a scrape that is late leaves a gap
         wait_for("no alert", lambda: not prom.alerts())
-        mount = Mount(cluster, "restarted")
         for _ in range(3):
             mount.kill()
         wait_for("the alert about restarts", lambda: prom.alerts() == {"CairnMountRestarts"})

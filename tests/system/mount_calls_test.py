@@ -15,7 +15,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
+from local_cluster import CAIRN, PATIENCE, main, run, three_masters, wait_ended, wait_for, wait_for_data
 from support.hosts import reserved_port
 from support.raw_calls import PAGE, in_c
 from support.system_calls import LIBC, checked, idmapped, user_namespace
@@ -62,6 +62,7 @@ def attributes_have_limits(cluster):
     cluster.umount(mount)
 
 
+@three_masters
 def two_mounts_are_two_filesystems(cluster):
     cluster.up()
     one, two = cluster.mount("one"), cluster.mount("two")
@@ -75,6 +76,7 @@ def two_mounts_are_two_filesystems(cluster):
     cluster.umount(two)
 
 
+@three_masters
 def what_is_removed_elsewhere(cluster):
     """Open files remain usable, and calls in a removed directory fail."""
     cluster.up()
@@ -106,6 +108,7 @@ def what_is_removed_elsewhere(cluster):
     cluster.umount(two)
 
 
+@three_masters
 def file_handles_work_on_every_mount(cluster):
     """NFS servers open files by handle, including files that this kernel has never looked up."""
     cluster.up()
@@ -164,11 +167,12 @@ def descriptors_outlive_the_mount(cluster):
     cluster.umount(again)
 
 
+@three_masters
 def umount_reports_losses_without_a_log_file(cluster):
     """The systemd unit and containers run the mount in the foreground."""
     cluster.configure({"master": {"cluster": {"session_time": '"2 s"'}}})
     cluster.up()
-    mnt, servers = f"{cluster.folder}/mnt", [name for name in cluster.programs() if name != "master"]
+    mnt, servers = f"{cluster.folder}/mnt", [name for name in cluster.programs() if name.startswith("chunkserver")]
     cluster.mounts.append(mnt)
     script = "import os, sys; os.write(os.open(sys.argv[1], os.O_WRONLY), b'data'); print(flush=True); sys.stdin.read()"
     mount = subprocess.Popen([CAIRN, "mount", "--foreground", "--mkdir", cluster.masters(), mnt], stderr=subprocess.DEVNULL)
@@ -227,10 +231,11 @@ def the_term_signal_keeps_stores_into_mappings(cluster):
         assert f.read() == "new"
 
 
+@three_masters
 def the_term_signal_waits_only_once_for_the_masters(cluster):
     cluster.up()
     mnt, other = cluster.mount(options="master_timeout=2s"), cluster.mount("other")
-    watchdog, master = int(cluster.mount_pids(mnt)["guardian_pid"]), cluster.pid("master")
+    watchdog, masters = int(cluster.mount_pids(mnt)["guardian_pid"]), list(map(cluster.pid, cluster.master_names()))
     pages = 20
     with open(f"{other}/file", "wb") as f:
         f.truncate(pages * mmap.PAGESIZE)
@@ -238,10 +243,11 @@ def the_term_signal_waits_only_once_for_the_masters(cluster):
     with mmap.mmap(fd, 0) as mapping:
         os.close(fd)
         mapping[:] = b"x" * len(mapping)
-        os.kill(master, signal.SIGKILL)
+        for master in masters:
+            os.kill(master, signal.SIGKILL)
         os.kill(watchdog, signal.SIGTERM)
         wait_ended("the mount", watchdog)
-    cluster.start("master")
+    cluster.start_masters()
     assert 0 < cluster.log_text().count("client.pages_not_written") < pages / 2
     assert "mount.not_flushed" in cluster.log_text()
 
@@ -291,13 +297,14 @@ def a_signal_ends_the_wait_for_the_masters(cluster):
                 mount.kill()
 
 
+@three_masters
 def mount_anyway_hides_the_mountpoint_until_a_master_answers(cluster):
     cluster.up()
     path = cluster.mount()
     os.makedirs(f"{path}/part/inside")
     cluster.umount(path)
     masters = cluster.masters()
-    cluster.kill("master")
+    cluster.kill_masters()
     paths = {}
     for name, options in (("whole", ""), ("part", ",subdir=part"), ("missing", ",subdir=missing"), ("unused", "")):
         path = paths[name] = f"{cluster.folder}/{name}"
@@ -317,7 +324,7 @@ def mount_anyway_hides_the_mountpoint_until_a_master_answers(cluster):
         except OSError as error:
             return errno.errorcode[error.errno]
 
-    cluster.start("master")
+    cluster.start_masters()
     wait_for_data("the whole tree", lambda: names(paths["whole"]) == ["part"])
     wait_for_data("the directory", lambda: names(paths["part"]) == ["inside"])
     wait_for_data("the error", lambda: names(paths["missing"]) == "ESTALE")
@@ -353,6 +360,7 @@ def calls_that_wait_for_a_late_subdir_succeed(cluster):
     assert [result.result() for result in results] == [True] * len(calls)
 
 
+@three_masters
 def synchronous_writes_outlive_the_mount(cluster):
     """All ways to write with O_SYNC and O_DSYNC: when the call returns, the mount may die immediately. Includes
     files that another mount is using."""
@@ -384,6 +392,7 @@ def synchronous_writes_outlive_the_mount(cluster):
     cluster.umount(other)
 
 
+@three_masters
 def signals_all_the_time(cluster):
     """A timer fires every half millisecond, with a handler without SA_RESTART. No call on a file may return EINTR or
     a partial result."""
@@ -433,6 +442,7 @@ def signals_all_the_time(cluster):
     cluster.umount(other)
 
 
+@three_masters
 def jobs_are_stopped_and_go_on(cluster):
     """Shells stop jobs: a stopped writer must not block other mounts, and can be continued and killed."""
     cluster.up()
@@ -489,6 +499,7 @@ def the_source_of_a_mount_separates_its_masters(cluster):
     assert run(["findmnt", "-n", "-o", "SOURCE", mount]).stdout.strip() == as_in_fstab
 
 
+@three_masters
 def a_read_has_all_appends_while_more_follow(cluster):
     """Each append invalidates the reader's attributes, also while its kernel asks for the size."""
     cluster.up()

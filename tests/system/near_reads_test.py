@@ -43,4 +43,4 @@ def a_mount_reads_from_its_domain(cluster):
 
 
 if __name__ == "__main__":
-    main([a_mount_reads_from_its_domain], tcp=True)
+    main([a_mount_reads_from_its_domain], tcp=True, masters=3)

@@ -81,4 +81,4 @@ def five_hundred_restarts(cluster):
 
 
 if __name__ == "__main__":
-    main([some_restarts], only_by_name=[five_hundred_restarts])
+    main([some_restarts], only_by_name=[five_hundred_restarts], masters=3)

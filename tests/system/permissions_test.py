@@ -9,7 +9,7 @@ import struct
 import subprocess
 import tempfile
 
-from local_cluster import main, run
+from local_cluster import main, run, three_masters
 from support.system_calls import outcome
 
 ACCESS, DEFAULT, CAPABILITY = "system.posix_acl_access", "system.posix_acl_default", "security.capability"
@@ -373,6 +373,7 @@ def requests(cluster, mount):
     return metrics["cairn_client_master_requests_total"] - metrics["cairn_client_journal_messages_total"], metrics.get(count % "getxattr", 0)
 
 
+@three_masters
 def looking_for_lists_asks_no_master(cluster):
     """The kernel requests an ACL from the mount when a user other than the owner enters a directory."""
     cluster.up()

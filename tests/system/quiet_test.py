@@ -5,7 +5,7 @@ import os
 import subprocess
 import time
 
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, main, run, three_masters, wait_for
 
 GIT = {"GIT_CONFIG_GLOBAL": "/dev/null", "GIT_CONFIG_SYSTEM": "/dev/null", "GIT_AUTHOR_NAME": "t", "GIT_AUTHOR_EMAIL": "t@t",
        "GIT_COMMITTER_NAME": "t", "GIT_COMMITTER_EMAIL": "t@t", "HOME": "/nonexistent", "PATH": os.environ["PATH"],
@@ -79,6 +79,7 @@ def second_walks_ask_nobody(cluster, mounts, whats):
             wait_for(f"{what} without a request", lambda: asks_nobody(cluster, what, mnt, first))
 
 
+@three_masters
 def a_quiet_tree_on_two_mounts(cluster):
     cluster.up()
     mounts = [cluster.mount("one"), cluster.mount("two")]

@@ -7,7 +7,7 @@ import itertools
 import os
 import time
 
-from local_cluster import main, run, wait_for
+from local_cluster import main, run, three_masters, wait_for
 from support.system_calls import fallocate
 from support.tree_tools import (ALICE, BOB, KIB, MIB, STAFF, as_user, assert_consistent, assert_usage, cairn, cairn_json, count_tree, fails,
                                 make_directory, make_varied_tree, read, refused, repeating, start, write)
@@ -25,6 +25,7 @@ def until_refused(step):
     return done
 
 
+@three_masters
 def ten_writers_meet_one_limit_exactly(cluster):
     mounts = start(cluster, 4)
     tree = make_directory(f"{mounts[0]}/tree")
@@ -54,6 +55,7 @@ def ten_writers_meet_one_limit_exactly(cluster):
     assert_consistent(cluster)
 
 
+@three_masters
 def every_call_that_adds_is_limited(cluster):
     one, two = start(cluster, 2)
     tree, inner = make_directory(f"{one}/tree"), make_directory(f"{one}/tree/inner")
@@ -166,6 +168,7 @@ def blocks_that_fit(fd):
     return until_refused(step)
 
 
+@three_masters
 def reservations_are_limited(cluster):
     one, two = start(cluster, 2)
     tree = make_directory(f"{one}/tree")
@@ -188,6 +191,7 @@ def reservations_are_limited(cluster):
     assert_consistent(cluster)
 
 
+@three_masters
 def a_refused_zeroing_keeps_the_data(cluster):
     mount, other = start(cluster, 2)
     cairn("quota", "set", mount, "--bytes", "1M")
@@ -202,6 +206,7 @@ def a_refused_zeroing_keeps_the_data(cluster):
             assert assert_usage(mount)["held_bytes"] == MIB - size
 
 
+@three_masters
 def files_without_a_name_are_limited(cluster):
     one, two = start(cluster, 2)
     tree = make_directory(f"{one}/tree")
@@ -223,6 +228,7 @@ def files_without_a_name_are_limited(cluster):
     assert_consistent(cluster)
 
 
+@three_masters
 def clones_fit_the_quotas_of_all_owners(cluster):
     one, two = start(cluster, 2)
     home = make_directory(f"{one}/home", ALICE)
@@ -243,6 +249,7 @@ def clones_fit_the_quotas_of_all_owners(cluster):
     assert [account["bytes"] for account in cairn_json("quota", "list", one)["accounts"]] == [200 * KIB] * 2
 
 
+@three_masters
 def users_groups_and_soft_limits(cluster):
     one, two = start(cluster, 2)
     shared = make_directory(f"{one}/shared", mode=0o777)
@@ -321,6 +328,7 @@ def writes_beyond_a_soft_limit_need_few_requests(cluster):
         assert blocks_that_fit(f.fileno()) == 16
 
 
+@three_masters
 def du_equals_a_count(cluster):
     one, two = start(cluster, 2)
     tree = f"{one}/tree"

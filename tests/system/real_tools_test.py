@@ -7,7 +7,7 @@ directories.
 import os
 import sqlite3
 
-from local_cluster import PATIENCE, main, run
+from local_cluster import PATIENCE, main, run, three_masters
 
 GIT = {"GIT_CONFIG_GLOBAL": "/dev/null", "GIT_CONFIG_SYSTEM": "/dev/null", "GIT_AUTHOR_NAME": "t", "GIT_AUTHOR_EMAIL": "t@t",
        "GIT_COMMITTER_NAME": "t", "GIT_COMMITTER_EMAIL": "t@t", "HOME": "/nonexistent", "PATH": os.environ["PATH"]}
@@ -43,6 +43,7 @@ def same_trees(a, b):
             assert two.st_mode == one.st_mode, f"{folder}/{name}: mode {two.st_mode:o}, want {one.st_mode:o}"
 
 
+@three_masters
 def an_archive_unpacks_equal(cluster, files=1000):
     cluster.up()
     mnt = cluster.mount()
@@ -59,6 +60,7 @@ def an_archive_unpacks_equal(cluster, files=1000):
     assert os.listdir(mnt) == []
 
 
+@three_masters
 def incremental_archives_go_on_after_a_new_mount(cluster):
     """The kernel gives each mount a new device number, and tar treats files with a different one as changed, unless
     it is told to ignore it."""
@@ -216,6 +218,7 @@ def a_directory_of_fifty_thousand_entries(cluster):
     fill_list_and_empty(cluster, 50_000)
 
 
+@three_masters
 def an_archive_of_ten_thousand_files_unpacks_equal(cluster):
     an_archive_unpacks_equal(cluster, 10_000)
 

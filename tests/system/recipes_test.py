@@ -6,7 +6,7 @@ import os
 import shutil
 import subprocess
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_for_data
+from local_cluster import CAIRN, PATIENCE, main, run, three_masters, wait_for_data
 from support.hosts import INSTALL_PATIENCE, Manual, cached, hide_other_mounts, reserved_port
 from support.tree_tools import assert_tree, cairn, describe, make_varied_tree, read, start, write
 
@@ -19,6 +19,7 @@ def rclone_folder():
     return cached("rclone", 1, make) + "/conda/bin"
 
 
+@three_masters
 def s3_clients_see_the_changes_of_other_mounts(cluster):
     if not shutil.which("micromamba"):
         return print("        skipped: rclone needs micromamba", flush=True)
@@ -82,6 +83,7 @@ def restic_backs_a_snapshot_up_to_s3(cluster):
             server.kill()
 
 
+@three_masters
 def two_machines_share_an_encrypted_directory(cluster):
     mounts = start(cluster, 2)
     homes = [f"{cluster.folder}/home{number}" for number in range(3)]

@@ -187,7 +187,6 @@ def the_mount_is_remounted(cluster):
 
 
 def the_leader_dies_too(cluster):
-    cluster.master_count = 3
     mount = start(cluster)
     ways = [mount.kill, mount.remount]
 
@@ -227,4 +226,4 @@ if __name__ == "__main__":
         at = sys.argv.index("--seconds")
         SECONDS = int(sys.argv[at + 1])
         del sys.argv[at:at + 2]
-    main([the_process_is_killed, the_mount_is_remounted, the_leader_dies_too, the_machine_of_the_mount_has_a_full_disk], is_random=True)
+    main([the_process_is_killed, the_mount_is_remounted, the_leader_dies_too, the_machine_of_the_mount_has_a_full_disk], is_random=True, masters=3)

@@ -244,7 +244,7 @@ def a_failed_upgrade_leaves_the_previous_program(cluster):
 
 
 def remounts_that_cannot_work_are_refused(cluster):
-    start(cluster)
+    start(cluster, LONG_SESSIONS)
     mount, fixed = Mount(cluster, options=""), cluster.mount("fixed", "norestart")  # a remount below waits for all of mount_timeout
     shutil.copy(CAIRN, f"{mount.path}/cairn")
     process = mount.process()
@@ -258,9 +258,9 @@ def remounts_that_cannot_work_are_refused(cluster):
     refused("stored on the mount itself", f"{mount.path}/cairn", "remount", mount.path)
     refused("container", "unshare", "--pid", "--fork", CAIRN, "remount", mount.path)
     assert run([CAIRN, "remount"], check=False).returncode == 2
-    cluster.kill("master")
+    cluster.kill_masters()
     refused("the previous process continues", CAIRN, "remount", mount.path)
-    cluster.start("master")
+    cluster.start_masters()
     assert mount.process() == process and os.listdir(mount.path) == ["cairn"]
 
 
@@ -342,4 +342,4 @@ if __name__ == "__main__":
           a_request_that_crashes_two_processes_is_dropped, a_failed_upgrade_leaves_the_previous_program,
           a_crash_during_a_renewal_keeps_the_certificate, reads_during_a_restart_have_all_appends, large_sequential_reads_continue,
           remounts_that_cannot_work_are_refused, quotas_and_snapshots_stay_exact],
-         only_by_name=[a_full_cluster_loses_nothing_silently, a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not])
+         only_by_name=[a_full_cluster_loses_nothing_silently, a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not], masters=3)

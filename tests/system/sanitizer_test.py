@@ -134,10 +134,10 @@ def no_report_of_a_sanitizer(cluster):
 
     found = {os.path.basename(path): open(path, errors="replace").read() for path in glob.glob(f"{reports}/*")}
     assert not found, "\n".join(f"{name}:\n{text}" for name, text in found.items())
-    want = {name: 0 for name in ("master", "chunkserver-1", "chunkserver-2-again", "chunkserver-3", "mnt", "other")}
+    want = {name: 0 for name in ("master", "master-2", "master-3", "chunkserver-1", "chunkserver-2-again", "chunkserver-3", "mnt", "other")}
     want["chunkserver-2"] = -signal.SIGKILL
     assert statuses.all() == want, f"{statuses.ended}, want {want}"
 
 
 if __name__ == "__main__":
-    main([no_report_of_a_sanitizer])
+    main([no_report_of_a_sanitizer], masters=3)

@@ -9,7 +9,7 @@ import os
 import re
 import subprocess
 
-from local_cluster import BIN, main, run, wait_for
+from local_cluster import BIN, main, run, three_masters, wait_for
 from support.tree_tools import cairn, make_directory, read, snapshot_names, start, write
 
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/backups.md")
@@ -100,6 +100,7 @@ def rsync_keeps_holes_and_sees_changes_within_a_second(cluster):
     assert run(["bash", "-c", job], env={"PATH": f"{os.path.abspath(BIN)}:{os.environ['PATH']}"}, check=False).returncode == 1
 
 
+@three_masters
 def listings_show_the_same_numbers(cluster):
     """The kernel asks for the later parts of a long listing without attributes."""
     one, two = start(cluster, 2)

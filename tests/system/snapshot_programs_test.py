@@ -158,4 +158,4 @@ def git_and_make_work_while_snapshots_are_taken(cluster):
 
 
 if __name__ == "__main__":
-    main([mariadb_starts_from_a_snapshot, git_and_make_work_while_snapshots_are_taken], only_by_name=[postgresql_starts_from_a_snapshot])
+    main([mariadb_starts_from_a_snapshot, git_and_make_work_while_snapshots_are_taken], only_by_name=[postgresql_starts_from_a_snapshot], masters=3)

@@ -12,7 +12,7 @@ import signal
 import subprocess
 import time
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_for, wait_for_data
+from local_cluster import CAIRN, PATIENCE, main, run, three_masters, wait_for, wait_for_data
 from support.guests import Guests, close, exports
 from support.tree_tools import (ALICE, BOB, MIB, STAFF, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_directory,
                                 make_varied_tree, read, refused, repeating, snapshot_names, start, tmpfs_on, trash_paths, write)
@@ -31,6 +31,7 @@ def change_everything(tree):
     write(f"{tree}/new")
 
 
+@three_masters
 def a_snapshot_keeps_everything(cluster):
     one, two = start(cluster, 2)
     tree, kept = f"{one}/tree", f"{two}/tree/.snapshots/first"
@@ -126,6 +127,7 @@ def diff_names_each_change(cluster):
                      "added       moved/new name", "renamed     moved/ -> old/", "attributes  old/"], found
 
 
+@three_masters
 def clones_and_restores_equal_the_original(cluster):
     one, two = start(cluster, 2)
     tree, kept = f"{one}/tree", f"{one}/tree/.snapshots/good"
@@ -205,6 +207,7 @@ def shortened_names_keep_whole_characters(cluster):
     assert len([found.decode() for found in os.listdir(tree.encode())]) == 3
 
 
+@three_masters
 def a_rollback_is_not_alone(cluster):
     one, two = start(cluster, 2)
     tree, names = make_directory(f"{one}/tree"), {str(i) for i in range(40)}
@@ -332,6 +335,7 @@ def a_refused_rollback_leaves_nothing(cluster):
     assert os.stat(f"{team}/a").st_gid == STAFF
 
 
+@three_masters
 def a_snapshot_is_one_instant(cluster):
     """A writer alternates between three mounts, without fsync. Each snapshot must have a prefix of its steps."""
     mounts = start(cluster, 3)
@@ -367,8 +371,8 @@ def a_snapshot_is_one_instant(cluster):
         assert least <= len(steps) <= most, f"snapshot {number} has {len(steps)} steps, not {least} to {most}"
 
 
+@three_masters
 def a_schedule_survives_a_failover(cluster):
-    cluster.master_count = 3
     (mount,) = start(cluster)
     tree = make_directory(f"{mount}/tree")
     cairn("snapshot", "create", tree, "by hand")
@@ -419,12 +423,14 @@ def create_while_stopped(cluster, resume):
     return tree, file
 
 
+@three_masters
 def a_snapshot_waits_for_a_stopped_mount(cluster):
     tree, file = create_while_stopped(cluster, resume=True)
     file.close()
     assert read(f"{tree}/.snapshots/s/unwritten") == b"u" * MIB
 
 
+@three_masters
 def a_stopped_mount_delays_a_snapshot_until_its_session_ends(cluster):
     _, file = create_while_stopped(cluster, resume=False)
     log = cluster.mount_pids(cluster.mounts[1])["log_file"]
@@ -434,6 +440,7 @@ def a_stopped_mount_delays_a_snapshot_until_its_session_ends(cluster):
     assert_consistent(cluster)
 
 
+@three_masters
 def owners_and_exports_limit_access(cluster):
     cluster.tcp = True  # for the guest's certificate
     (mount,) = start(cluster)
@@ -468,6 +475,7 @@ def owners_and_exports_limit_access(cluster):
     refused("only root", "quota", "set", f"{guest}/home", "--files", "5")
 
 
+@three_masters
 def the_list_leads_to_the_snapshots_above(cluster):
     cluster.tcp = True
     (mount,) = start(cluster)

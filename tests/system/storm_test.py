@@ -202,4 +202,4 @@ if __name__ == "__main__":
         at = sys.argv.index("--seconds")
         SECONDS = int(sys.argv[at + 1])
         del sys.argv[at:at + 2]
-    main([on_two_mounts, with_what_linux_6_1_has], is_random=True)
+    main([on_two_mounts, with_what_linux_6_1_has], is_random=True, masters=3)

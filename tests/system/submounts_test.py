@@ -109,4 +109,4 @@ def a_directory_that_another_mount_has_moved_can_be_renamed(cluster):
 if __name__ == "__main__":
     main([a_submount_survives_others, a_submount_survives_others_on_an_old_kernel,
           a_submount_of_a_read_only_mount_survives_others, changes_of_names_keep_files_in_the_kernel,
-          a_directory_that_another_mount_has_moved_can_be_renamed])
+          a_directory_that_another_mount_has_moved_can_be_renamed], masters=3)

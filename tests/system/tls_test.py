@@ -14,7 +14,7 @@ import subprocess
 import time
 
 from cut_off import in_own_network
-from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import BIN, CAIRN, PATIENCE, main, run, three_masters, wait_for
 from support.hosts import reserved_port
 from support.other_version import ERROR, HELLO, REQUEST, error_code, frame, hello, read_frame
 
@@ -82,6 +82,7 @@ def refused_to(cluster, role, program, method):
         return kind == ERROR and error_code(message) == UNAUTHORIZED
 
 
+@three_masters
 def a_local_cluster_speaks_tls_without_being_asked(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -284,6 +285,7 @@ def renewed_certificates_disturb_nobody(cluster):
     wait_for("all copies", lambda: cluster.status()["chunks"]["under_goal"] == 0)
 
 
+@three_masters
 def whoever_is_shut_out_is_out(cluster):
     """The cluster gets a new CA. The mount still has its old certificate, connections and open file."""
     cluster.up()
@@ -310,7 +312,7 @@ def whoever_is_shut_out_is_out(cluster):
         return False
 
     wait_for("the mount to give errors", is_refused)
-    wait_logged(lambda: log_of(cluster, "master"), "rpc.revoked", "/client/guest is not signed")
+    wait_logged(cluster.master_log, "rpc.revoked", "/client/guest is not signed")
     wait_logged(lambda: mount_log(cluster, mnt), "rpc.shut_out", "/client/guest is not signed")
     assert is_refused(), "it makes files again"
     began, record = time.monotonic(), cluster.mount_pids(mnt)
@@ -437,6 +439,7 @@ def lets_in(cluster, address, certificate):
         return False
 
 
+@three_masters
 def who_is_revoked_is_shut_out_at_once(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -488,7 +491,7 @@ def who_is_revoked_is_shut_out_at_once(cluster):
     cluster.mount("early-mnt", f"tls_dir={early}")
     revoke = [CAIRN, "cluster", "revoke", "--master", cluster.masters()]
     run([*revoke, "early"])
-    assert not lets_in(cluster, cluster.masters(), f"{early}/client")
+    assert not lets_in(cluster, cluster.programs()[wait_for("a leader", cluster.leader)]["address"], f"{early}/client")
     assert "are not revoked" in run([*revoke, "switched-off"], env=ahead).stdout
     assert "matches no certificate" in run([*revoke, "one,two"], check=False).stdout
 
@@ -510,6 +513,7 @@ def four_writers_send_each_byte_once(cluster):
         with concurrent.futures.ThreadPoolExecutor(writers) as threads:
             list(threads.map(write, [f"{mnt}/{name}-{i}" for i in range(writers)]))
         times = cluster.metrics(mnt)["cairn_rpc_client_sent_bytes_total"] / (writers * blocks * len(block))
+        cluster.umount(mnt)
         print(f"        each byte was sent {times:.2f} times", flush=True)
         return times
 

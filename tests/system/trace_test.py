@@ -8,7 +8,7 @@ import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, three_masters, wait_for
 from support.tree_tools import ALICE, BOB, attempt, cairn
 from support.workloads import program, running
 
@@ -48,6 +48,7 @@ def a_command_shows_only_its_own_calls(cluster):
         assert attempt("trace", mnt, *words).returncode == 2, words
 
 
+@three_masters
 def a_stopped_mount_that_holds_a_lease_is_named(cluster):
     cluster.up()
     stopped, mnt = cluster.mount("stopped", "norestart"), cluster.mount()
@@ -70,6 +71,7 @@ def a_stopped_mount_that_holds_a_lease_is_named(cluster):
     assert f"recall from {os.uname().nodename}:{stopped}" in cairn("trace", mnt, "--past", "--slow", "1s")
 
 
+@three_masters
 def locks_and_a_missing_leader_are_named(cluster):
     cluster.up()
     one, two = cluster.mount("one"), cluster.mount("two")
@@ -80,7 +82,7 @@ def locks_and_a_missing_leader_are_named(cluster):
         fcntl.flock(held, fcntl.LOCK_UN)
         waiting.result(PATIENCE)
         assert [call["program"] for call in past(two) if waits([call], "lock")] == ["flock"], past(two)
-        cluster.kill("master")
+        cluster.kill_masters()
         waiting = pool.submit(os.statvfs, two)
         wait_for("the call", lambda: cluster.metrics(two)["cairn_fuse_requests_waiting"] > 0)
         cluster.up()

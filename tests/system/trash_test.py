@@ -7,11 +7,12 @@ import shutil
 import sqlite3
 from contextlib import closing
 
-from local_cluster import main, run, wait_for
+from local_cluster import main, run, three_masters, wait_for
 from support.tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, attempt, cairn, cairn_json, describe, make_directory,
                                 make_varied_tree, read, refused, start, trash_paths, write)
 
 
+@three_masters
 def a_removed_tree_comes_back(cluster):
     one, two = start(cluster, 2)
     make_varied_tree(f"{one}/home/tree", 160)  # more than one page of the list
@@ -74,6 +75,7 @@ def a_restore_continues_in_the_restored_directory(cluster):
     assert_consistent(cluster)
 
 
+@three_masters
 def versions_of_one_path(cluster):
     one, two = start(cluster, 2)
     home = make_directory(f"{one}/home")
@@ -114,6 +116,7 @@ def versions_of_one_path(cluster):
     refused(".snapshots exists", "trash", "restore", home, ".snapshots")
 
 
+@three_masters
 def a_directory_that_was_just_moved_in_has_the_trash(cluster):
     one, two = start(cluster, 2)
     cairn("trash", "set", make_directory(f"{one}/home"), "1d")
@@ -127,6 +130,7 @@ def a_directory_that_was_just_moved_in_has_the_trash(cluster):
     assert read(f"{two}/home/0/file") == read(f"{two}/home/1/file") == b"data"
 
 
+@three_masters
 def hard_links_come_back_as_links(cluster):
     one, two = start(cluster, 2)
     cairn("trash", "set", one, "1d")
@@ -300,6 +304,7 @@ def an_owner_restores_read_only_directories(cluster):
     assert_tree(f"{home}/modules", before, directory_times=False)
 
 
+@three_masters
 def owners_see_only_their_files(cluster):
     (mount,) = start(cluster)
     shared = make_directory(f"{mount}/shared", mode=0o777)

@@ -6,7 +6,7 @@ import os
 import re
 import shutil
 
-from local_cluster import BIN, main, run, wait_for
+from local_cluster import BIN, main, run, three_masters, wait_for
 from support.dumps import import_into, restore_finished
 from support.hosts import SOURCE
 from support.tree_tools import (ALICE, MIB, STAFF, assert_consistent, assert_tree, assert_usage, cairn, cairn_json, describe, fails, make_directory,
@@ -103,6 +103,7 @@ def a_metadata_dump_has_all_of_it(cluster):
     assert_consistent(cluster)
 
 
+@three_masters
 def mistakes_get_one_clear_message(cluster):
     one, two = start(cluster, 2)
     tree, local = make_directory(f"{one}/my tree"), cluster.folder

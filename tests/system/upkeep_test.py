@@ -14,7 +14,7 @@ import threading
 import time
 
 from cut_off import Cuttable, in_own_network
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, main, run, three_masters, wait_for
 from support.disks import Disk, disks
 from support.upkeep import HEAVY, KIB, MIB, Load, all_well, care, content, server, start_and_wait, use_directories, wait_all_well, was_avoided
 
@@ -196,6 +196,7 @@ def for_long(cluster):
     servers_come_and_go_while_programs_work(cluster, 1200, "1500m", **HEAVY)
 
 
+@three_masters
 def files_are_read_and_written_beside_a_server_at_a_hundredth_of_its_speed(cluster):
     """`bench/cluster/upkeep.py stalls` measures the delays."""
     mnt = set_up(cluster)

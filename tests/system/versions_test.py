@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import time
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, three_masters, wait_for
 from support.tree_tools import ALICE, BOB, MIB, as_user, cairn, cairn_json, make_directory, read, refused, start, write
 
 
@@ -85,6 +85,7 @@ def the_trash_of_an_earlier_directory_counts_although_the_new_one_has_none(clust
     assert [one["in"] for one in versions(f"{project}/file")] == ["trash"]
 
 
+@three_masters
 def gaps_are_named_and_errors_are_errors(cluster):
     (mount,) = start(cluster)
     directory = make_directory(f"{mount}/team/private", BOB, 0o700)
@@ -98,9 +99,9 @@ def gaps_are_named_and_errors_are_errors(cluster):
     assert as_user(ALICE, "test", "-r", f"{directory}/file").returncode == 0
 
     soft = cluster.mount("soft", "master_timeout=1")
-    cluster.kill("master")
+    cluster.kill_masters()
     refused("cairn: versions", "versions", f"{soft}/team/private/file")
-    cluster.start("master")
+    cluster.start_masters()
 
 
 def the_status_and_du_show_what_fills_the_cluster(cluster):

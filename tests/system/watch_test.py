@@ -8,7 +8,7 @@ import socket
 import subprocess
 import sys
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, three_masters, wait_for
 from support.restarts import LONG_SESSIONS, Mount
 from support.tree_tools import ALICE, BOB, as_user, assert_consistent, attempt, cairn, cairn_json, make_directory, read, refused, start, write
 
@@ -42,6 +42,7 @@ def watching(cluster, directory):
             command.kill()
 
 
+@three_masters
 def changes_name_their_path_user_and_program(cluster):
     a, b = start(cluster, 2)
     top = make_directory(f"{a}/t", ALICE)
@@ -116,6 +117,7 @@ def users_see_only_what_they_can_list(cluster):
         assert b"keep it elsewhere" in subprocess.run([CAIRN, "watch", mount], stdout=log, stderr=subprocess.PIPE, timeout=PATIENCE).stderr
 
 
+@three_masters
 def a_running_watch_survives_restarts(cluster):
     cluster.configure(LONG_SESSIONS)
     start(cluster, 0)
@@ -123,12 +125,7 @@ def a_running_watch_survives_restarts(cluster):
     top = make_directory(f"{writer.path}/t")
     cairn("changes", "on", writer.path)
     with watching(cluster, f"{reader.path}/t") as (command, lines), open(f"{top}/log", "wb", buffering=0) as log:
-        def restart_master():
-            name, = (name for name in cluster.programs() if name.startswith("master"))
-            cluster.kill(name)
-            cluster.start(name)
-
-        for i, trouble in enumerate((reader.kill, reader.remount, writer.remount, restart_master)):
+        for i, trouble in enumerate((reader.kill, reader.remount, writer.remount, cluster.restart_leader)):
             trouble()
             os.mkdir(f"{top}/d{i}")
             wait_for(f"d{i}", lambda: any(f" created d{i}/ " in line for line in lines()))
