@@ -5,9 +5,9 @@
   main_table.py --from FILE               print the table of an earlier run
   main_table.py --reps 1 --size 8 ...     with options of fsbench.py
 
-Starts Cairn with TCP and TLS, MooseFS, SeaweedFS and the FUSE passthrough, runs fsbench.py on all of them, and deletes
-them again. Needs root, a quiet machine, and the programs that bench/README.md lists. If a run fails on Cairn, the exit
-status is 1."""
+Starts Cairn with one master and with three (both with TCP and TLS), MooseFS, SeaweedFS and the FUSE passthrough, runs
+fsbench.py on all of them, and deletes them again. Needs root, a quiet machine, and the programs that bench/README.md
+lists. If a run fails on Cairn, the exit status is 1."""
 
 import argparse
 import json
@@ -41,7 +41,7 @@ def run_peers(settings: dict[str, str], options: list[str]) -> None:
 
 
 def measure(out: Path, other: Path | None, options: list[str]) -> None:
-    peers = "cairn moosefs seaweedfs fuse-passthrough"
+    peers = "cairn cairn-three-masters moosefs seaweedfs fuse-passthrough"
     settings = {"SET": peers, "HARNESS": "fsbench.py"}
     if other:
         settings |= {"SET": f"other-cairn {peers}", "OTHER_BIN": str(other.resolve())}

@@ -1,7 +1,8 @@
 #!/bin/bash
 # run-peers.sh [fsbench.py options]: starts the peers, measures all of them in one run, and stops them. Options are
 # passed to fsbench.py, including further --mount, --cold and --note for other filesystems.
-#   SET="cairn local fuse-passthrough moosefs seaweedfs gluster ceph"   the peers to measure (default: cairn moosefs)
+#   SET="cairn cairn-three-masters local fuse-passthrough moosefs seaweedfs gluster ceph"
+#                 the peers to measure (default: cairn moosefs)
 #   OTHER_BIN=DIR   the programs of another build of Cairn, for the peer other-cairn
 #   HARNESS=databases.py   another benchmark with the same --mount, --cold and --note (default: fsbench.py)
 #   KEEP=1        do not stop the peers
@@ -45,12 +46,13 @@ for p in $SET; do
     fuse-passthrough)
       "$HERE/peers/up-fuse-passthrough.sh"
       add fuse-passthrough "$PEERS/fuse-passthrough/mnt" "" "libfuse $(pkg libfuse3-3) passthrough_ll, ${PTOPTS:-writeback,cache=auto}, over the same local filesystem; fsync is passed on";;
-    cairn | other-cairn)
+    cairn | cairn-three-masters | other-cairn)
       dir=$PEERS programs=${CAIRN_BIN:-$HERE/../../build/release/bin}
       if [ "$p" = other-cairn ]; then dir=$PEERS/other programs=$OTHER_BIN; fi
+      masters=1; if [ "$p" = cairn-three-masters ]; then dir=$PEERS/three-masters masters=3; fi
       network="Unix sockets"; if [ -n "${CAIRN_TCP:-}" ]; then network="TCP and TLS"; fi
-      "$HERE/peers/up-$p.sh"
-      add "$p" "$dir/cairn/mnt" "$p" "Cairn $("$programs/cairn" --version | cut -d' ' -f2), 1 master, 3 chunkservers, goal 3, over $network; fsync is on all replicas' and the master's disk";;
+      CAIRN_MASTER_COUNT=$masters "$HERE/peers/up-$p.sh"
+      add "$p" "$dir/cairn/mnt" "$p" "Cairn $("$programs/cairn" --version | cut -d' ' -f2), masters: $masters, 3 chunkservers, goal 3, over $network; fsync is on the disks of all replicas and most masters";;
     moosefs)
       "$HERE/peers/up-moosefs.sh" 3
       v="MooseFS $(pkg moosefs-master | cut -d- -f1), 1 master, 3 chunkservers, HDD_FSYNC_BEFORE_CLOSE=${FSYNC:-0}, CHANGELOG_SAVE_MODE=0 (both as shipped: nothing is fsynced by the servers)"

@@ -9,7 +9,8 @@ from typing import Any
 Run = dict[str, Any]
 
 CAIRN, OTHER, MOOSEFS, SEAWEEDFS, PASSTHROUGH = "cairn", "other-cairn", "moosefs-3", "seaweedfs", "fuse-passthrough"
-COLUMNS = {CAIRN: "Cairn", MOOSEFS: "MooseFS", SEAWEEDFS: "SeaweedFS", PASSTHROUGH: "FUSE alone"}
+THREE_MASTERS = "cairn-three-masters"
+COLUMNS = {CAIRN: "Cairn", THREE_MASTERS: "Cairn, three masters", MOOSEFS: "MooseFS", SEAWEEDFS: "SeaweedFS", PASSTHROUGH: "FUSE alone"}
 ROWS = {
     "seq_write_1": "write a large file",
     "seq_read_cold_1": "read a large file, cold",
@@ -72,7 +73,8 @@ def failures(run: Run) -> list[str]:
 
 
 def failed_on_cairn(run: Run) -> bool:
-    return any("error" in one for by_system in run["results"].values() for one in by_system[CAIRN]["runs"])
+    return any("error" in one for by_system in run["results"].values()
+               for system, entry in by_system.items() if system in (CAIRN, THREE_MASTERS) for one in entry["runs"])
 
 
 def product(run: Run, system: str) -> str:
@@ -95,12 +97,12 @@ def paragraph(text: str) -> str:
 
 
 def table(run: Run) -> str:
-    sizes = run["options"]
+    sizes, measured = run["options"], {mount["name"] for mount in run["mounts"]}
     return paragraph(
         f"Cairn over TCP with TLS, {product(run, MOOSEFS)} and {product(run, SEAWEEDFS)}. "
         f"Medians of {run['reps']} repetitions; higher is better. "
         f"The large file has {sizes['size']} MiB. Four programs create {sizes['files']:,} small files, and the source tree has "
-        f"{run['tarball'].get('files', 0):,}.") + "\n\n" + grid(run, ROWS, list(COLUMNS))
+        f"{run['tarball'].get('files', 0):,}.") + "\n\n" + grid(run, ROWS, [system for system in COLUMNS if system in measured])
 
 
 def verdict(run: Run, workload: str) -> str:

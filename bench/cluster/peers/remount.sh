@@ -1,6 +1,6 @@
 #!/bin/bash
-# remount.sh cairn | other-cairn | moosefs | seaweedfs | gluster [1|3] | ceph: unmounts a running peer and mounts it
-# again, so that the client has no caches.
+# remount.sh cairn | cairn-three-masters | other-cairn | moosefs | seaweedfs | gluster [1|3] | ceph: unmounts a running
+# peer and mounts it again, so that the client has no caches.
 . "$(dirname "$0")/common.sh"
 client() { # client MOUNTPOINT PIDFILE
   unmount "$1"; stop_pid "$2" 20
@@ -10,6 +10,7 @@ case ${1:-} in
     CAIRN_BIN=${CAIRN_BIN:-$(cd "$(dirname "$0")/../../.." && pwd)/build/release/bin}
     "$CAIRN_BIN/cairn" umount "$PEERS/cairn/mnt"
     "$CAIRN_BIN/cairn" local up --dir "$PEERS/cairn/data" --mount "$PEERS/cairn/mnt";;
+  cairn-three-masters) b=$PEERS/three-masters; PEERS=$b CAIRN_BIN=$b/bin exec "$0" cairn;;
   other-cairn) PEERS=$PEERS/other CAIRN_BIN=$OTHER_BIN exec "$0" cairn;;
   moosefs)
     # An unmounted mfsmount idles for 2 s before it ends. Do not wait for that.
@@ -19,5 +20,5 @@ case ${1:-} in
   seaweedfs) client "$PEERS/seaweedfs/mnt" "$PEERS/seaweedfs/run/mount.pid"; mount_seaweedfs;;
   gluster) for r in ${2:-1 3}; do client "$PEERS/gluster/mnt$r" "$PEERS/gluster/run/mount$r.pid"; mount_gluster "$r"; done;;
   ceph) client "$PEERS/ceph/mnt" "$PEERS/ceph/run/mount.pid"; mount_ceph;;
-  *) die "usage: remount.sh cairn | other-cairn | moosefs | seaweedfs | gluster [1|3] | ceph";;
+  *) die "usage: remount.sh cairn | cairn-three-masters | other-cairn | moosefs | seaweedfs | gluster [1|3] | ceph";;
 esac

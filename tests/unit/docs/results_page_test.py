@@ -20,8 +20,8 @@ from filesystem.measuring import Run  # noqa: E402
 from filesystem.workloads import WORKLOADS  # noqa: E402
 
 NOTES = {"cairn": "Cairn 9.1.0+git1, goal 3", "other-cairn": "Cairn 9.0.0, goal 3", "moosefs-3": "MooseFS 7.7, goal 3",
-         "seaweedfs": "SeaweedFS 8.8, three copies", "fuse-passthrough": "libfuse"}
-VALUES = {"cairn": 2000, "other-cairn": 4000, "moosefs-3": 500, "seaweedfs": 250, "fuse-passthrough": 8000}
+         "seaweedfs": "SeaweedFS 8.8, three copies", "fuse-passthrough": "libfuse", "cairn-three-masters": "Cairn 9.1.0+git1, goal 3"}
+VALUES = {"cairn": 2000, "other-cairn": 4000, "moosefs-3": 500, "seaweedfs": 250, "fuse-passthrough": 8000, "cairn-three-masters": 1000}
 
 
 def invented_run():
@@ -44,7 +44,7 @@ class MainTable(unittest.TestCase):
                       "MooseFS 7.7 reaches 500, 500 and 500;",
                       " ".join(pages.headline(self.measured).split()))
         self.assertIn("| write a large file | MiB/s | 2,000 | 500 | 250 | within the noise |\n", pages.summary(self.measured))
-        self.assertIn("| write a large file | MiB/s | 2,000 | 500 | 250 | 8,000 |\n", pages.table(self.measured))
+        self.assertIn("| write a large file | MiB/s | 2,000 | 1,000 | 500 | 250 | 8,000 |\n", pages.table(self.measured))
 
     def test_each_loss_is_shown_and_a_win_is_told_from_noise(self):
         self.assertNotIn("rename", pages.losses(self.measured))
@@ -59,18 +59,25 @@ class MainTable(unittest.TestCase):
         self.assertIn("| 101 | 201 | 300 | slower |", pages.summary(self.measured))
 
     def test_times_become_rates_so_that_higher_is_always_better(self):
-        self.assertIn("| `rm -rf` | files/s | 4 | 16 | 32 | 1 |", pages.table(self.measured))
+        self.assertIn("| `rm -rf` | files/s | 4 | 8 | 16 | 32 | 1 |", pages.table(self.measured))
         self.assertIn("| rm_rf_tree | 4 | 2 | 2.00 |", pages.comparison(self.measured))
         self.assertIn("| sqlite | 2,000 | 4,000 | 0.50 |", pages.comparison(self.measured))
 
     def test_a_failure_of_a_peer_is_shown(self):
         self.fail_once("sqlite", "moosefs-3")
-        self.assertIn("| 2,000 | 375 (1 of 3 failed) |", pages.table(self.measured))
+        self.assertIn("| 1,000 | 375 (1 of 3 failed) |", pages.table(self.measured))
         self.assertFalse(pages.failed_on_cairn(self.measured))
 
     def test_a_failure_of_cairn_is_an_error(self):
-        self.fail_once("sqlite", "cairn")
-        self.assertTrue(pages.failed_on_cairn(self.measured))
+        for system in ("cairn", "cairn-three-masters"):
+            self.measured = invented_run()
+            self.fail_once("sqlite", system)
+            self.assertTrue(pages.failed_on_cairn(self.measured), system)
+
+    def test_a_run_without_three_masters_has_no_such_column(self):
+        self.assertIn("| Cairn | Cairn, three masters | MooseFS |", pages.table(self.measured))
+        self.measured["mounts"].pop()
+        self.assertIn("| Cairn | MooseFS |", pages.table(self.measured))
 
 
 class Headlines(unittest.TestCase):
