@@ -3,7 +3,8 @@
 
   changes.py [--files 4000] [--rounds 7] [--readers 1000] [--dir /var/tmp]
 
-The writer unpacks an archive of small files with tar. Readers and inotify watchers use other mounts. The rounds alternate between the cases.
+The writer unpacks an archive of small files with tar. Readers and inotify watchers use other mounts. The cluster has three masters.
+The rounds alternate between the cases.
 """
 
 import argparse
@@ -170,7 +171,7 @@ def main() -> None:
     parser.add_argument("--dir", default="/var/tmp", help="where the cluster keeps its data")
     arguments = parser.parse_args()
     tempfile.tempdir = arguments.dir
-    cluster = Cluster()
+    cluster = Cluster(masters=3)
     try:
         cluster.up()
         writer, *_ = (cluster.mount(f"mnt{i}") for i in range(2 + (max(arguments.readers, 1) - 1) // READERS_PER_MOUNT))

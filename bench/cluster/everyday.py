@@ -3,8 +3,8 @@
 
   everyday.py [OTHER_CAIRN] [--only NAME,...] [--rounds N] [--requests]
 
-Each round starts a local cluster with two mounts, for this build and then for the other. Prints the median time per
-file, and the ratio of the builds. Needs root, git and rsync.
+Each round starts a local cluster with three masters and two mounts, for this build and then for the other. Prints the
+median time per file, and the ratio of the builds. Needs root, git and rsync.
 """
 
 import argparse
@@ -35,7 +35,7 @@ class Mounts:
     def __init__(self, cluster: Cluster, program: str) -> None:
         self.program = program
         self.local, self.one, self.two = (os.path.join(cluster.folder, name) for name in ("local", "one", "two"))
-        run([program, "local", "up", "--dir", cluster.dir])
+        run([program, "local", "up", "--dir", cluster.dir, "--masters", str(cluster.master_count)])
         self.masters = cluster.masters()
         for path in (self.one, self.two):
             os.mkdir(path)
@@ -179,7 +179,7 @@ WORKLOADS: dict[str, Callable[[Mounts], ContextManager[Job]]] = {
 
 
 def seconds_per_file(program: str, workload: str, show_requests: bool) -> float:
-    cluster = Cluster()
+    cluster = Cluster(masters=3)
     try:
         mounts = Mounts(cluster, program)
         with WORKLOADS[workload](mounts) as (files, job):

@@ -296,7 +296,7 @@ def measure_opening(a: Cluster, _: Cluster, arguments: argparse.Namespace) -> No
     what = "after a snapshot, first writes to 400 chunks of one file; of 16 files"
     row(what, f"{first_writes_seconds(a, 1):.2f}; {first_writes_seconds(a, 16):.2f} s")
     if arguments.old:
-        with running(f"{arguments.dir}/old", arguments.old) as old:
+        with running(f"{arguments.dir}/old", arguments.old, masters=1) as old:
             row("the same with --old", f"{first_writes_seconds(old, 1):.2f}; {first_writes_seconds(old, 16):.2f} s")
 
 
@@ -312,7 +312,7 @@ def main() -> None:
     if unknown := set(arguments.parts) - set(parts):
         parser.error(f"unknown parts: {', '.join(sorted(unknown))}")
     for name in arguments.parts or parts:
-        with running(f"{arguments.dir}/a", PROGRAMS) as a, running(f"{arguments.dir}/b", PROGRAMS) as b:
+        with running(f"{arguments.dir}/a", PROGRAMS, masters=1) as a, running(f"{arguments.dir}/b", PROGRAMS, masters=1) as b:
             parts[name](a, b, arguments)
     os.rmdir(arguments.dir)
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Measure how a mount that writes at full speed affects another one: the time to write and sync a 16 KiB file, with and without it.
+The cluster has three masters.
 
   neighbours.py [--dir DIR] [--local]      --local: run the same programs on the directory itself, without a cluster"""
 
@@ -12,7 +13,9 @@ import subprocess
 import threading
 import time
 
-CAIRN = str(pathlib.Path(__file__).resolve().parents[2] / "build/release/bin/cairn")
+from local_addresses import local_masters
+
+CAIRN = os.path.join(os.environ.get("CAIRN_BIN_DIR") or pathlib.Path(__file__).resolve().parents[2] / "build/release/bin", "cairn")
 SMALL = os.urandom(16 << 10)
 LARGE = os.urandom(1 << 20)
 
@@ -80,9 +83,9 @@ def main() -> None:
     cluster = f"{arguments.dir}/cluster"
     try:
         if not arguments.local:
-            cairn("local", "up", "--dir", cluster)
+            cairn("local", "up", "--dir", cluster, "--masters", "3")
             for mount in mounts:
-                cairn("mount", f"unix:{cluster}/run/master.sock", mount)
+                cairn("mount", local_masters(cluster), mount)
         compare(*mounts)
     finally:
         if not arguments.local:

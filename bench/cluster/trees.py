@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measure trash, snapshots and quotas on local clusters. Prints Markdown tables.
+"""Measure trash, snapshots and quotas on local clusters with three masters. Prints Markdown tables.
 
   trees.py [--dir DIR] [--old PROGRAMS] [--sizes N...] [--reps N] [PART...]
 
@@ -21,6 +21,7 @@ import time
 from collections.abc import Callable, Iterator
 
 from figures import record
+from local_addresses import local_masters
 
 PROGRAMS = os.environ.get("CAIRN_BIN_DIR") or str(pathlib.Path(__file__).resolve().parents[2] / "build/release/bin")
 BLOCK = os.urandom(4096)
@@ -30,11 +31,11 @@ SMALL_FILES = 2000
 
 
 class Cluster:
-    """One master and three chunkservers, with two mounts."""
+    """Masters and three chunkservers, with two mounts."""
 
     def __init__(self, directory: str, programs: str) -> None:
         self.data, self.program = f"{directory}/cluster", f"{programs}/cairn"
-        self.master = f"unix:{self.data}/run/master.sock"
+        self.master = ""  # the addresses, once the cluster runs
         self.mount, self.other = f"{directory}/one", f"{directory}/two"
 
     def cairn(self, *words: str) -> str:
@@ -59,11 +60,12 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def running(directory: str, programs: str = PROGRAMS) -> Iterator[Cluster]:
+def running(directory: str, programs: str = PROGRAMS, masters: int = 3) -> Iterator[Cluster]:
     cluster = Cluster(directory, programs)
     os.makedirs(directory)
     try:
-        cluster.cairn("local", "up", "--dir", cluster.data)
+        cluster.cairn("local", "up", "--dir", cluster.data, "--masters", str(masters))
+        cluster.master = local_masters(cluster.data)
         for mount in (cluster.mount, cluster.other):
             os.mkdir(mount)
             cluster.cairn("mount", cluster.master, mount)
