@@ -14,7 +14,7 @@ DIR1 and DIR2 are mounts of one filesystem. Each workload runs on all filesystem
   additions  the same in a directory that has many files already
   removal    `rm -r` of 1,000 files that the other mount has just listed
 
-Standard library only.
+A run that takes longer than --timeout is killed, and shown as "timed out". Standard library only.
 """
 
 import argparse
@@ -33,6 +33,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from figures import record
+from filesystem.measuring import in_child
+
+TIMED_OUT = "timed out"
 
 
 @dataclass(frozen=True)
@@ -84,11 +87,13 @@ def ping_pong(until: float, writes: bool, directory: str, _index: int) -> int:
 def locks(run: Run, writes: bool = False) -> float:
     with open(f"{run.one}/file", "wb") as file:
         file.write(bytes(3))
-    count = sum_of_both(run, functools.partial(ping_pong, time.monotonic() + run.seconds, writes))
+    begin = time.monotonic()
+    count = sum_of_both(run, functools.partial(ping_pong, begin + run.seconds, writes))
+    seconds = time.monotonic() - begin
     with open(f"{run.one}/file", "rb") as file:
         if writes and (sum(file.read()) - count) % 256 != 0:
             raise WrongResult
-    return 1000 * run.seconds / count
+    return 1000 * seconds / max(count, 1)
 
 
 def appends(run: Run) -> float:
@@ -143,7 +148,9 @@ def create_until(until: float, directory: str, index: int) -> int:
 
 
 def creates(run: Run) -> float:
-    return 1000 * run.seconds / sum_of_both(run, functools.partial(create_until, time.monotonic() + run.seconds))
+    begin = time.monotonic()
+    count = sum_of_both(run, functools.partial(create_until, begin + run.seconds))
+    return 1000 * (time.monotonic() - begin) / max(count, 1)
 
 
 def fill(run: Run) -> None:
@@ -211,10 +218,19 @@ def measure(workload: str, mounts: list[str], arguments: argparse.Namespace) -> 
             shutil.rmtree(one, ignore_errors=True)
 
 
-def cell(results: list[float | None]) -> str:
-    right = [result for result in results if result is not None]
+def measure_with_limit(workload: str, mounts: list[str], arguments: argparse.Namespace) -> float | str | None:
+    result = in_child(arguments.timeout, lambda: {"ms": measure(workload, mounts, arguments)})
+    if "error" not in result:
+        return None if result["ms"] is None else float(result["ms"])
+    if result.get("timed_out"):
+        return TIMED_OUT
+    raise RuntimeError(f"{workload} on {mounts[0]}: {result.get('trace', result['error'])}")
+
+
+def cell(results: list[float | str | None]) -> str:
+    right = [result for result in results if isinstance(result, float)]
     if len(right) < len(results):
-        return "wrong result"
+        return "wrong result" if None in results else TIMED_OUT
     median = statistics.median(right)
     return f"{median:.0f}" if median >= 100 else f"{median:.3g}"
 
@@ -225,6 +241,7 @@ def main() -> None:
     parser.add_argument("--reps", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3)
     parser.add_argument("--files", type=int, default=3000, help="in the directory before `listing` and `additions`")
+    parser.add_argument("--timeout", type=float, default=300, help="seconds for one run, with its preparation; default: %(default)s")
     parser.add_argument("--only", default=",".join(WORKLOADS), metavar="WORKLOAD,...")
     parser.add_argument("--keep", action="store_true", help="do not remove the files, which can take longer than the workload")
     arguments = parser.parse_args()
@@ -236,11 +253,11 @@ def main() -> None:
         parser.error(f"unknown workloads: {', '.join(sorted(unknown))}")
     print(f"| workload | ms per | {' | '.join(systems)} |\n|---|---|{'---:|' * len(systems)}")
     for workload in workloads:
-        results: dict[str, list[float | None]] = {name: [] for name in systems}
+        results: dict[str, list[float | str | None]] = {name: [] for name in systems}
         for _ in range(arguments.reps):
             for name, mounts in systems.items():
-                results[name].append(measure(workload, mounts, arguments))
-        record(workload, **results)
+                results[name].append(measure_with_limit(workload, mounts, arguments))
+        record(workload, **{name: TIMED_OUT if cell(runs) == TIMED_OUT else runs for name, runs in results.items()})
         print(f"| {workload} | {WORKLOADS[workload][1]} | {' | '.join(map(cell, results.values()))} |", flush=True)
 
 

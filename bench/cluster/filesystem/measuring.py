@@ -176,7 +176,7 @@ def in_child(timeout, work):
                 break
             time.sleep(0.1)
         os.close(r)
-        return {"error": f"timed out after {timeout} s"}
+        return {"error": f"timed out after {timeout} s", "timed_out": True}
     data = b""
     while chunk := os.read(r, 65536):
         data += chunk
