@@ -27,13 +27,13 @@ import contextlib
 import json
 import os
 import shutil
-import socket
 import sqlite3
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
+
+from mount_counters import run_file, totals
 
 PAGE = b"x" * 4096
 
@@ -205,32 +205,9 @@ def table(results):
 # ---- requests of one mount
 
 
-def run_file(mount):
-    directory = os.environ.get("CAIRN_RUN_DIR", "/run/cairn/mounts")
-    for name in os.listdir(directory):
-        if name.endswith(".mount"):
-            with open(os.path.join(directory, name)) as f:
-                record = dict(line.rstrip("\n").split("=", 1) for line in f if "=" in line)
-            if record["mountpoint"] == mount:
-                return record
-    sys.exit(f"no Cairn mount at {mount}: found no run file in {directory}")
-
-
-def counts(mount):
-    """(requests to masters, to chunkservers, from the kernel) since the start of the mount."""
-    with socket.socket(socket.AF_UNIX) as connection:
-        connection.connect(run_file(mount)["socket"])
-        connection.sendall(b"GET /metrics HTTP/1.1\r\nHost: mount\r\nConnection: close\r\n\r\n")
-        answer = b""
-        while part := connection.recv(1 << 16):
-            answer += part
-    lines = answer.split(b"\r\n\r\n", 1)[1].decode().splitlines()
-    values = {name: float(value) for name, value in (line.rsplit(" ", 1) for line in lines if line and line[0] != "#")}
-
-    def total(start):
-        return sum(value for name, value in values.items() if name.startswith(start))
-
-    return total("cairn_client_master_requests_total"), total("cairn_fuse_request_seconds_count")
+def counts(mount: str) -> list[float]:
+    """Requests to the masters and from the kernel, since the start of the mount."""
+    return totals(mount, "cairn_client_master_requests_total", "cairn_fuse_request_seconds_count")
 
 
 def requests(mount):
