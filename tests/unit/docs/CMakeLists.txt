@@ -7,3 +7,4 @@ cairn_script_test(NAME page_shapes_test SCRIPT page_shapes_test.py LABELS source
 cairn_script_test(NAME safe_options_test SCRIPT safe_options_test.py LABELS source READS docs)
 cairn_script_test(NAME results_page_test SCRIPT results_page_test.py LABELS source READS README.md bench/results.md bench/cluster/filesystem
   bench/release)
+cairn_script_test(NAME mount_benchmarks_test SCRIPT mount_benchmarks_test.py READS bench/cluster bench/release)
