@@ -395,7 +395,7 @@ def the_way_back_ends_with_finalize(cluster, old, old_mount):
 
 def the_way_back_stays_open(cluster, old, old_mount):
     """The earlier release has finalized the cluster, and stored a default goal and the session of a hard mount with a lock."""
-    run([f"{old}/cairn", "goal", "set", "--default", "2", "--master", cluster.masters()])
+    run([f"{old}/cairn", "goal", "set", "--default", old_mount, "2"])
     mount = Mount(cluster, "hard", "hard")
     tree = describe(f"{old_mount}/tree")
     lines = b""
