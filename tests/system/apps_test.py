@@ -9,6 +9,7 @@ import subprocess
 import threading
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
+from support.late_followers import with_late_followers
 
 GIT = {**os.environ, "GIT_CONFIG_GLOBAL": "/dev/null", "GIT_CONFIG_SYSTEM": "/dev/null", "GIT_AUTHOR_NAME": "t", "GIT_AUTHOR_EMAIL": "t@t",
        "GIT_COMMITTER_NAME": "t", "GIT_COMMITTER_EMAIL": "t@t", "HOME": "/nonexistent"}
@@ -80,6 +81,7 @@ def git_on_both(cluster):
     git(f"{one}/clone", "fsck", "--strict")
 
 
+@with_late_followers
 def maildir_delivery(cluster):
     one, two = two_mounts(cluster)
     mailbox.Maildir(f"{one}/mail", create=True)
@@ -166,6 +168,7 @@ def rsync_in_place(cluster):
 # ---- data that must not be lost
 
 
+@with_late_followers
 def appends_leave_no_gap_and_do_not_overlap(cluster):
     cluster.up()
     mounts = [cluster.mount(name) for name in ("one", "two", "three")]
@@ -187,6 +190,7 @@ def appends_leave_no_gap_and_do_not_overlap(cluster):
             assert there == own, f"{who}: {[line[:12] for line in there if line not in own]}, {[a.split()[1] for a in there][:200]}"
 
 
+@with_late_followers
 def two_busy_writers_both_go_on(cluster):
     """Neither pauses before the file has changed hands many times, and both have written."""
     one, two = two_mounts(cluster)

@@ -15,6 +15,7 @@ import tempfile
 import time
 
 from local_cluster import main
+from support.late_followers import late_followers, start_steady
 from support.system_calls import HAS_IDMAP, exchange, idmapped, user_namespace
 
 PAGE = 4096
@@ -572,30 +573,41 @@ KINDS = [create, create_while_it_is_open, create_where_the_other_would, unlink, 
          replaced_while_the_other_has_it_open]
 
 
-def each_kind(cluster, options):
-    cluster.up()
+def each_kind(cluster, options, stride=1):
+    """A kind has six scenes. With a stride of 2, it gets three of them, which still have both directions and all three
+    creators. The followers are late in every third scene."""
+    start_steady(cluster)
     one, three = (cluster.mount(name, options=options) for name in ("one", "three"))
     two = cluster.mount("two", cluster.with_disk_cache("two", options))
+    casts = [(w, r, m, whose) for w, r in ((one, two), (two, one)) for m, whose in ((w, "the writer's"), (r, "the reader's"), (three, "a third's"))]
+    kinds = [kind for kind in KINDS if kind is not users_of_an_idmapped_mount or options != "kernel=6.1"]
+    scenes = [(kind, *cast) for number, kind in enumerate(kinds) for cast in casts[number % stride::stride]]
     failed = []
-    for kind in KINDS:
-        if kind is users_of_an_idmapped_mount and options == "kernel=6.1":
-            continue
-        for w, r in ((one, two), (two, one)):
-            for m, whose in ((w, "the writer's"), (r, "the reader's"), (three, "a third's")):
-                name = f"{kind.__name__}-{os.path.basename(w)}-{os.path.basename(m)}"
-                try:
-                    kind(Scene(w, r, m, name))
-                except Exception as error:  # try the others, too
-                    at = error.__traceback__
-                    while at.tb_next:
-                        at = at.tb_next
-                    failed.append(f"{kind.__name__} ({os.path.basename(w)} to {os.path.basename(r)}, {whose} file): "
-                                  f"line {at.tb_lineno}: {type(error).__name__} {error}")
-    assert not failed, f"{len(failed)} of {6 * len(KINDS)}:\n" + "\n".join(failed)
+
+    def play(kind, w, r, m, whose):
+        try:
+            kind(Scene(w, r, m, f"{kind.__name__}-{os.path.basename(w)}-{os.path.basename(m)}"))
+        except Exception as error:  # try the others, too
+            at = error.__traceback__
+            while at.tb_next:
+                at = at.tb_next
+            failed.append(f"{kind.__name__} ({os.path.basename(w)} to {os.path.basename(r)}, {whose} file): "
+                          f"line {at.tb_lineno}: {type(error).__name__} {error}")
+
+    for scene in scenes[1::3] + scenes[2::3]:
+        play(*scene)
+    with late_followers(cluster):
+        for scene in scenes[::3]:
+            play(*scene)
+    assert not failed, f"{len(failed)} of {len(scenes)}:\n" + "\n".join(failed)
     assert cluster.metrics(two)["cairn_client_disk_cache_bytes"] > 0, "the disk cache was not used"
 
 
 def each_kind_of_change_is_seen_at_once(cluster):
+    each_kind(cluster, "", stride=2)
+
+
+def likewise_in_all_scenes(cluster):
     each_kind(cluster, "")
 
 
@@ -605,4 +617,4 @@ def likewise_with_what_linux_6_1_has(cluster):
 
 if __name__ == "__main__":
     assert sys.platform == "linux"
-    main([each_kind_of_change_is_seen_at_once, likewise_with_what_linux_6_1_has], masters=3)
+    main([each_kind_of_change_is_seen_at_once, likewise_with_what_linux_6_1_has], only_by_name=[likewise_in_all_scenes], masters=3)

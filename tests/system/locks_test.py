@@ -21,6 +21,7 @@ import tempfile
 import time
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
+from support.late_followers import with_late_followers
 from support.system_calls import LIBC
 
 LIBC.mmap.restype = ctypes.c_void_p
@@ -236,6 +237,7 @@ class Pair:
             actor.end()
 
 
+@with_late_followers
 def waits_and_signals(cluster):
     with Pair(cluster) as pair:
         one, two = pair.actors
@@ -459,6 +461,7 @@ for _ in range(int(sys.argv[2])):
 """
 
 
+@with_late_followers
 def sqlite_writers_on_two_mounts_lose_nothing(cluster):
     cluster.up()
     mounts = [cluster.mount("a"), cluster.mount("b")]

@@ -8,6 +8,7 @@ import os
 import time
 
 from local_cluster import main, run, three_masters, wait_for
+from support.late_followers import with_late_followers
 from support.system_calls import fallocate
 from support.tree_tools import (ALICE, BOB, KIB, MIB, STAFF, as_user, assert_consistent, assert_usage, cairn, cairn_json, count_tree, fails,
                                 make_directory, make_varied_tree, read, refused, repeating, start, write)
@@ -25,7 +26,7 @@ def until_refused(step):
     return done
 
 
-@three_masters
+@with_late_followers
 def ten_writers_meet_one_limit_exactly(cluster):
     mounts = start(cluster, 4)
     tree = make_directory(f"{mounts[0]}/tree")
@@ -168,7 +169,7 @@ def blocks_that_fit(fd):
     return until_refused(step)
 
 
-@three_masters
+@with_late_followers
 def reservations_are_limited(cluster):
     one, two = start(cluster, 2)
     tree = make_directory(f"{one}/tree")

@@ -19,6 +19,7 @@ import time
 import traceback
 
 from local_cluster import PATIENCE, main, wait_for
+from support.late_followers import with_late_followers
 
 SECONDS = 0
 PAGE = 4096
@@ -193,6 +194,7 @@ def on_two_mounts(cluster):
     storm(cluster, ["", ""], 600, SECONDS)
 
 
+@with_late_followers
 def with_what_linux_6_1_has(cluster):
     storm(cluster, ["kernel=6.1", "kernel=6.1"], 300, SECONDS / 2)
 
