@@ -206,6 +206,11 @@ def figures(workload: Workload, progress: Progress, recalls: float | None) -> st
     return "; ".join(map(number, values))
 
 
+def unfinished(action: str, result: dict[str, object]) -> Outcome:
+    print(f"{action} the file: {result['error']}", file=sys.stderr)
+    return Outcome(f"starved while {action} the file", is_blocked=True) if result.get("timed_out") else Outcome("failed", has_failed=True)
+
+
 def measure(workload: Workload, mounts: list[str], seconds: float, grace_seconds: float) -> Outcome:
     """This process makes no call on a mount, because any call could hang."""
     name = f"one-file-{time.time_ns()}"
@@ -223,8 +228,8 @@ def measure(workload: Workload, mounts: list[str], seconds: float, grace_seconds
         os.unlink(file.name)
         return {"is_right": is_right}
 
-    if error := in_child(CHECK_SECONDS, create).get("error"):
-        return Outcome(f"failed: {error}", has_failed=True)
+    if "error" in (created := in_child(CHECK_SECONDS, create)):
+        return unfinished("creating", created)
     before = count_recalls(mounts)
     progress.began_at.value = time.monotonic()  # the limit also holds if an `open` hangs
     running = {start_process(workload, f"{mount}/{name}", rank, progress) for rank, mount in enumerate(mounts)}
@@ -246,8 +251,10 @@ def measure(workload: Workload, mounts: list[str], seconds: float, grace_seconds
     if not has_succeeded:
         return Outcome("failed", has_failed=True)
     verdict = in_child(CHECK_SECONDS, verify)
-    if not verdict.get("is_right"):
-        return Outcome(f"failed: {verdict['error']}" if "error" in verdict else "wrong data", has_failed=True)
+    if "error" in verdict:
+        return unfinished("reading", verdict)
+    if not verdict["is_right"]:
+        return Outcome("wrong data", has_failed=True)
     return Outcome(figures(workload, progress, recalls))
 
 

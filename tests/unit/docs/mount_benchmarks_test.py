@@ -59,6 +59,10 @@ class OneFile(unittest.TestCase):
         self.assertRegex(outcome.cell, "^starved: no write in ")
         self.assertFalse(outcome.has_failed or outcome.is_blocked)
 
+    def test_a_mount_that_hangs_before_the_run_is_starved_too(self) -> None:
+        with mock.patch.object(one_file, "CHECK_SECONDS", 0.05), mock.patch.object(os, "fsync", lambda _: time.sleep(PATIENCE_SECONDS)):
+            self.assertEqual(one_file.Outcome("starved while creating the file", is_blocked=True), self.measure("counter"))
+
     def test_an_error_ends_the_writers_that_wait_in_step(self) -> None:
         def fail(fd: int, rank: int, progress: one_file.Progress) -> None:
             one_file.write_records(fd if rank else -1, rank, progress)
