@@ -77,6 +77,12 @@ class Handovers(unittest.TestCase):
             result = handovers.measure_with_limit("locks", [], argparse.Namespace(timeout=0.05))
         self.assertEqual("timed out", handovers.cell([1.0, result]))
 
+    def test_only_a_wrong_result_of_cairn_costs_the_section(self) -> None:
+        self.assertEqual("wrong result", handovers.for_page("moosefs-3", [1.0, None]))
+        self.assertEqual("timed out", handovers.for_page("cairn", [1.0, "timed out"]))
+        self.assertEqual([1.0, None], handovers.for_page("cairn", [1.0, None]))
+        self.assertEqual([1.0], handovers.for_page("moosefs-3", [1.0]))
+
 
 if __name__ == "__main__":
     unittest.main()
