@@ -108,6 +108,7 @@ class Cluster:
         self.disks = []
         self.inside = {}  # by program: a command prefix with which it is started
         self.mounts_need_group = False  # see check_group()
+        self.masters_by_layout = {}
 
     def configure(self, settings):
         """Creates a new cluster with these settings: {program: {section: {key: value as in TOML}}}. "chunkserver"
@@ -196,8 +197,13 @@ class Cluster:
         self.start(name)
 
     def masters(self):
-        """The addresses of all masters, in the format of --master."""
-        return ",".join(p["address"] for name, p in self.programs().items() if name.split("-")[0] == "master")
+        """The addresses of all masters, in the format of --master. Most commands need them, so they are kept until the
+        cluster's layout changes."""
+        with open(os.path.join(self.dir, "local.conf")) as f:
+            layout = (self.dir, f.read())
+        if layout not in self.masters_by_layout:
+            self.masters_by_layout[layout] = ",".join(p["address"] for name, p in self.programs().items() if name.split("-")[0] == "master")
+        return self.masters_by_layout[layout]
 
     def group(self):
         """The output of `cairn master status`."""
