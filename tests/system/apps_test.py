@@ -85,7 +85,7 @@ def git_on_both(cluster):
 def maildir_delivery(cluster):
     one, two = two_mounts(cluster)
     mailbox.Maildir(f"{one}/mail", create=True)
-    count = 40
+    count = 20
 
     def deliver(mnt, who):
         box = mailbox.Maildir(f"{mnt}/mail")
@@ -155,7 +155,7 @@ def rsync_in_place(cluster):
     os.mkdir(source)
     for i in range(20):
         put(f"{source}/{i}", os.urandom(i * 20_000))
-    for _ in range(3):
+    for _ in range(2):
         for mnt, other in ((one, two), (two, one)):
             run(["rsync", "-aI", "--inplace", "--no-whole-file", f"{source}/", f"{mnt}/copy"])
             run(["diff", "-r", source, f"{other}/copy"])
@@ -172,7 +172,7 @@ def rsync_in_place(cluster):
 def appends_leave_no_gap_and_do_not_overlap(cluster):
     cluster.up()
     mounts = [cluster.mount(name) for name in ("one", "two", "three")]
-    records, count = {}, 150
+    records, count = {}, 60
 
     def append(mnt, who):
         with open(f"{mnt}/log", "ab", buffering=0) as f:

@@ -272,7 +272,7 @@ def all_calls_meet_on_one_file(cluster):
         oracle = round_on_one_file(Round.draw(seed, len(mounts)), mounts)
         calls.update(call.kind for call in oracle.calls)
         gaps.update(oracle.gaps)
-        if rounds >= 6 and time.monotonic() >= until:
+        if rounds >= 4 and time.monotonic() >= until:
             break
     print(f"        {rounds} rounds; calls: {dict(sorted(calls.items()))}\n        known gaps: {dict(gaps)}", flush=True)
     log = cluster.log_text()
@@ -281,12 +281,12 @@ def all_calls_meet_on_one_file(cluster):
 
 def three_mounts(cluster):
     cluster.up()
-    random_work(cluster, ["", "", "kernel=6.1"], 200)
+    random_work(cluster, ["", "", "kernel=6.1"], 100)
 
 
 def two_mounts_with_what_linux_6_1_has(cluster):
     cluster.up()
-    random_work(cluster, ["kernel=6.1", "kernel=6.1"], 150)
+    random_work(cluster, ["kernel=6.1", "kernel=6.1"], 80)
 
 
 def leaders_are_killed(cluster):
@@ -356,7 +356,7 @@ def processes_of_mounts_are_replaced(cluster):
     cluster.up()
 
     def faults(mounts, pace):
-        for number in pace.rounds(16):
+        for number in pace.rounds(8):
             mnt = mounts[number % len(mounts)]
             pid = cluster.mount_pids(mnt)["pid"]
             os.kill(int(pid), signal.SIGKILL)

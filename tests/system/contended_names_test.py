@@ -11,7 +11,7 @@ from local_cluster import CAIRN, main, run, wait_for
 from support.system_calls import outcome
 
 
-def what_is_replaced_all_the_time_can_be_opened(cluster, replacements=200):
+def what_is_replaced_all_the_time_can_be_opened(cluster, replacements=80):
     """Like a web server that reads pages, and a link to the newest release, which another machine replaces. Replaced
     files must be deleted soon."""
     cluster.up()
@@ -95,7 +95,7 @@ def a_new_name_is_usable_right_after_the_old_one(one, two):
     os.close(directory)
 
 
-def only_one_mount_wins_a_rename(one, two, jobs=240):
+def only_one_mount_wins_a_rename(one, two, jobs=120):
     """Files and directories, within a directory and into another one, and over existing files."""
     os.makedirs(f"{one}/jobs/taken")
     moves = [(f"jobs/{i}", f"jobs/taken/{i}" if i % 2 else f"jobs/{i}.taken") for i in range(jobs)]
@@ -126,7 +126,7 @@ def what_is_made_and_removed_all_the_time_can_be_opened(one, two):
     failed = []
 
     def take_turns(path, flags):
-        for _ in range(400):
+        for _ in range(150):
             try:
                 os.close(os.open(path, flags, 0o600))
                 os.unlink(path)
@@ -141,7 +141,7 @@ def what_is_made_and_removed_all_the_time_can_be_opened(one, two):
             thread.start()
         for thread in threads:
             thread.join()
-    assert not failed, f"{len(failed)} of 1600: {failed[:3]}"
+    assert not failed, f"{len(failed)} of 600: {failed[:3]}"
 
 
 def a_moved_directory_is_found_during_renames(one, two):

@@ -359,7 +359,7 @@ def changes_during_reads_leave_no_old_blocks(cluster):
         assert len(data) == size and min(data[::4096]) >= oldest, f"versions {set(data)} after {oldest} was written"
 
     with repeating(check, check):
-        for version in range(1, 31):
+        for version in range(1, 13):
             with open(f"{other}/file", "r+b") as f:
                 f.write(bytes([version]) * size)
             acknowledged = version

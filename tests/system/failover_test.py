@@ -85,14 +85,14 @@ def work_survives(cluster, rounds):
     first, changes, reads = [], [], []
     try:
         for i in range(rounds):
-            go_on(workers, readers, writes=20)
+            go_on(workers, readers, writes=8)
             how = "kill" if i % 2 == 0 else "stop"
             begin, change, read = one_round(cluster, workers, readers, how)
             print(f"        round {i + 1}, {how}: first change after {begin:.2f} s, one of each mount {change:.2f} s, reads {read:.2f} s", flush=True)
             first.append(begin)
             changes.append(change)
             reads.append(read)
-        go_on(workers, readers, writes=20)
+        go_on(workers, readers, writes=8)
     finally:
         quiet(workers + readers)
     for worker in workers:

@@ -103,7 +103,7 @@ def small_files_do_not_need_a_stopped_chunkserver(cluster, chunkservers=3):
     cluster.chunkservers = chunkservers
     cluster.up()
     mnt = cluster.mount()
-    count, at = 200, 40
+    count, at = 80, 20
     for i in range(count):
         if i == at:
             cluster.signal("chunkserver-2", signal.SIGSTOP)

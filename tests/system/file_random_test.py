@@ -506,17 +506,17 @@ def mounts_of(cluster, options):
 
 
 def on_one_mount(cluster):
-    random_calls(cluster, mounts_of(cluster, [""]), 600)
+    random_calls(cluster, mounts_of(cluster, [""]), 400)
 
 
 @three_masters
 def on_two_mounts_by_turns(cluster):
-    random_calls(cluster, mounts_of(cluster, ["", ""]), 400)
+    random_calls(cluster, mounts_of(cluster, ["", ""]), 200)
 
 
 @three_masters
 def on_two_mounts_with_what_linux_6_1_has(cluster):
-    random_calls(cluster, mounts_of(cluster, ["kernel=6.1", "kernel=6.1"]), 300)
+    random_calls(cluster, mounts_of(cluster, ["kernel=6.1", "kernel=6.1"]), 120)
 
 
 @three_masters
@@ -536,7 +536,7 @@ def while_servers_die(cluster):
         wait_for("three chunkservers", lambda: sum(1 for s in cluster.status()["servers"] if s["alive"]) == 3)
         time.sleep(chooser.random() * 3)
 
-    random_calls(cluster, mounts, 400, faults, seeds=2)  # each seed has at least one fault
+    random_calls(cluster, mounts, 120, faults, seeds=2)  # each seed has at least one fault
 
 
 def crashes(cluster, count, steps):

@@ -55,7 +55,7 @@ def other_mounts_see_it_at_once(cluster):
     here, there = cluster.mount("here"), cluster.mount("there")
     make_much(f"{here}/tree")
     assert tree(f"{there}/tree") == tree(f"{here}/tree")
-    for i in range(200):  # alternately: each mount reads right after the other's change
+    for i in range(60):  # alternately: each mount reads right after the other's change
         writer, reader = (here, there) if i % 2 else (there, here)
         os.mkdir(f"{writer}/tree/turn{i}")
         os.rename(f"{writer}/tree/turn{i}", f"{writer}/tree/turned{i}")

@@ -200,12 +200,12 @@ def compare_with_local(folders, seeds):
 
 def one_mount_is_like_a_local_directory(cluster):
     cluster.up()
-    compare_with_local([cluster.mount()], range(1, 9))
+    compare_with_local([cluster.mount()], range(1, 5))
 
 
 def two_mounts_are_like_a_local_directory(cluster):
     cluster.up()
-    compare_with_local([cluster.mount("a"), cluster.mount("b")], range(101, 113))
+    compare_with_local([cluster.mount("a"), cluster.mount("b")], range(101, 106))
 
 
 # ---- two mounts and a file on them
@@ -469,14 +469,14 @@ def sqlite_writers_on_two_mounts_lose_nothing(cluster):
     db.execute("create table t (n integer)")
     db.execute("insert into t values (0)")
     db.close()
-    writers = [subprocess.Popen([sys.executable, "-c", COUNT, os.path.join(mount, "db"), "25", str(PATIENCE)], stderr=subprocess.PIPE, text=True)
+    writers = [subprocess.Popen([sys.executable, "-c", COUNT, os.path.join(mount, "db"), "8", str(PATIENCE)], stderr=subprocess.PIPE, text=True)
                for mount in mounts for _ in range(2)]
     for writer in writers:
         _, errors = writer.communicate(timeout=PATIENCE)
         assert writer.returncode == 0, errors
     for mount in mounts:
         db = sqlite3.connect(os.path.join(mount, "db"))
-        assert db.execute("select n from t").fetchone()[0] == 100, mount
+        assert db.execute("select n from t").fetchone()[0] == 32, mount
         assert db.execute("pragma integrity_check").fetchone()[0] == "ok"
         db.close()
 

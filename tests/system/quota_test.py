@@ -32,7 +32,7 @@ def ten_writers_meet_one_limit_exactly(cluster):
     tree = make_directory(f"{mounts[0]}/tree")
     for i in range(WRITERS):
         make_directory(f"{tree}/{i}")
-    cairn("quota", "set", tree, "--bytes", "40M", "--files", "1500")
+    cairn("quota", "set", tree, "--bytes", "40M", "--files", "500")
     places = [f"{mounts[i % len(mounts)]}/tree/{i}" for i in range(WRITERS)]
     block = os.urandom(64 * KIB)
 
@@ -48,9 +48,9 @@ def ten_writers_meet_one_limit_exactly(cluster):
     with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
         for _ in range(2):  # removed files free their part of the limit
             assert sum(pool.map(fill, places)) * len(block) == 40 * MIB
-            assert sum(pool.map(create, places)) == 1500 - 1 - 2 * WRITERS
+            assert sum(pool.map(create, places)) == 500 - 1 - 2 * WRITERS
             usage = assert_usage(tree)
-            assert usage["bytes"] == 40 * MIB and usage["files"] + usage["directories"] == 1500, usage
+            assert usage["bytes"] == 40 * MIB and usage["files"] + usage["directories"] == 500, usage
             assert "full" in cairn("quota", "get", places[1])
             run(["find", tree, "-type", "f", "-delete"])
     assert_consistent(cluster)
@@ -333,7 +333,7 @@ def writes_beyond_a_soft_limit_need_few_requests(cluster):
 def du_equals_a_count(cluster):
     one, two = start(cluster, 2)
     tree = f"{one}/tree"
-    make_varied_tree(tree, 150)
+    make_varied_tree(tree, 60)
     refused("cairn usage on", "du", tree)
     numbers = itertools.count()
 

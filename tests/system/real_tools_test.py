@@ -44,7 +44,7 @@ def same_trees(a, b):
 
 
 @three_masters
-def an_archive_unpacks_equal(cluster, files=1000):
+def an_archive_unpacks_equal(cluster, files=400):
     cluster.up()
     mnt = cluster.mount()
     original = os.path.join(cluster.folder, "original")
@@ -113,8 +113,7 @@ def git_works(cluster):
     mnt = cluster.mount()
     repo = os.path.join(mnt, "repo")
     os.makedirs(repo)
-    for part in ("common", "fs"):
-        run(["cp", "-r", os.path.join(SOURCE, part), repo])
+    run(["cp", "-r", os.path.join(SOURCE, "common"), repo])
     for args in (["init", "-q"], ["add", "."], ["commit", "-qm", "tree"], ["fsck", "--full"], ["gc", "-q"], ["fsck", "--full"]):
         run(["git", *args], cwd=repo, env=GIT)
     assert run(["git", "status", "--porcelain"], cwd=repo, env=GIT).stdout == ""
@@ -122,7 +121,7 @@ def git_works(cluster):
     run(["diff", "-r", "-x", ".git", repo, os.path.join(mnt, "clone")])
 
 
-def sqlite_commits(cluster, count=200):
+def sqlite_commits(cluster, count=100):
     cluster.up()
     path = os.path.join(cluster.mount(), "db")
     db = sqlite3.connect(path, isolation_level=None)

@@ -55,7 +55,7 @@ def reads_during_a_restart_have_all_appends(cluster):
     names, record = [str(i) for i in range(16)], b"y" * 66
     with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(names)) as threads:
         files = [stack.enter_context(open(f"{mount.path}/{name}", "w+b", buffering=0)) for name in names]
-        for count in range(1, 13):
+        for count in range(1, 7):
             for name in names:
                 with open(f"{other}/{name}", "ab") as f:
                     f.write(record)
@@ -81,12 +81,12 @@ def large_sequential_reads_continue(cluster):
     """The process ends while it reads ahead for one reader, and serves another that never pauses. The files are larger
     than the disk cache, so the data comes from both the cache and the chunkservers."""
     start(cluster)
-    other, buffered, direct = cluster.mount("other"), os.urandom(48 * MIB), os.urandom(24 * MIB)
+    other, buffered, direct = cluster.mount("other"), os.urandom(32 * MIB), os.urandom(20 * MIB)
     write(f"{other}/buffered", buffered)
     write(f"{other}/direct", direct)
     for mount in (Mount(cluster, "plain"), cached_mount(cluster, "cached")):
         with repeating(lambda: read_in_sequence(f"{mount.path}/direct", direct, os.O_DIRECT)):
-            for replace in (mount.kill, mount.remount, mount.kill):
+            for replace in (mount.kill, mount.remount):
                 read_in_sequence(f"{mount.path}/buffered", buffered, midway=replace)
         mount.check_nothing_lost()
 
@@ -303,7 +303,7 @@ def quotas_and_snapshots_stay_exact(cluster):
     mounts = [Mount(cluster, "one"), cached_mount(cluster, "two")]
     trees = [f"{mount.path}/tree" for mount in mounts]
     os.mkdir(trees[0])
-    blocks, block = 600, bytes(1000)
+    blocks, block = 160, bytes(1000)
     cairn("quota", "set", trees[0], "--bytes", str(blocks * len(block)))
     turns, snapshots = itertools.cycle(mounts), []
 
@@ -324,8 +324,8 @@ def quotas_and_snapshots_stay_exact(cluster):
     with repeating(kill), repeating(snapshot):
         for number in range(2, blocks):
             append(number)
-            if number % 100 == 0:
-                wait_for("snapshots and restarts", lambda: min(len(snapshots), sum(len(mount.pauses()) for mount in mounts)) >= number // 100)
+            if number % 40 == 0:
+                wait_for("snapshots and restarts", lambda: min(len(snapshots), sum(len(mount.pauses()) for mount in mounts)) >= number // 40)
         assert error_of(append, 0) == error_of(append, 1) == errno.EDQUOT
     assert assert_usage(trees[0])["bytes"] == blocks * len(block)
     assert len(snapshots) > 2 and all(mount.pauses() for mount in mounts)

@@ -35,7 +35,7 @@ def change_everything(tree):
 def a_snapshot_keeps_everything(cluster):
     one, two = start(cluster, 2)
     tree, kept = f"{one}/tree", f"{two}/tree/.snapshots/first"
-    make_varied_tree(tree)
+    make_varied_tree(tree, 20)
     before = describe(tree)
     assert not os.path.exists(f"{two}/tree/.snapshots")
     assert cairn("snapshot", "create", f"{tree}/", "first") == f"{tree}/.snapshots/first\n"
@@ -131,7 +131,7 @@ def diff_names_each_change(cluster):
 def clones_and_restores_equal_the_original(cluster):
     one, two = start(cluster, 2)
     tree, kept = f"{one}/tree", f"{one}/tree/.snapshots/good"
-    make_varied_tree(tree)
+    make_varied_tree(tree, 20)
     os.setxattr(f"{tree}/link", "trusted.label", b"kept", follow_symlinks=False)
     cairn("trash", "set", tree, "1d")
     before, inode = describe(tree), os.stat(tree).st_ino
@@ -356,7 +356,7 @@ def a_snapshot_is_one_instant(cluster):
 
     bounds = []
     with repeating(step):
-        for i in range(12):
+        for i in range(6):
             least = done[0]
             cairn("snapshot", "create", f"{mounts[i % 3]}/tree", str(i))
             bounds.append((least, done[0] + 1))

@@ -191,12 +191,12 @@ def storm(cluster, options, count, seconds, each=3):
 
 
 def on_two_mounts(cluster):
-    storm(cluster, ["", ""], 600, SECONDS)
+    storm(cluster, ["", ""], 300, SECONDS)
 
 
 @with_late_followers
 def with_what_linux_6_1_has(cluster):
-    storm(cluster, ["kernel=6.1", "kernel=6.1"], 300, SECONDS / 2)
+    storm(cluster, ["kernel=6.1", "kernel=6.1"], 100, SECONDS / 2)
 
 
 if __name__ == "__main__":

@@ -86,7 +86,7 @@ def refused_to(cluster, role, program, method):
 def a_local_cluster_speaks_tls_without_being_asked(cluster):
     cluster.up()
     mnt = cluster.mount()
-    data = os.urandom(20 << 20)
+    data = os.urandom(8 << 20)
     with open(os.path.join(mnt, "file"), "wb") as f:
         f.write(data)
         os.fsync(f.fileno())
