@@ -20,7 +20,7 @@ import sys
 import tempfile
 import time
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
+from local_cluster import CAIRN, PATIENCE, main, run, three_masters, wait_ended, wait_for, wait_for_data
 from support.late_followers import with_late_followers
 from support.system_calls import LIBC
 
@@ -203,6 +203,7 @@ def one_mount_is_like_a_local_directory(cluster):
     compare_with_local([cluster.mount()], range(1, 5))
 
 
+@three_masters
 def two_mounts_are_like_a_local_directory(cluster):
     cluster.up()
     compare_with_local([cluster.mount("a"), cluster.mount("b")], range(101, 106))
@@ -237,7 +238,6 @@ class Pair:
             actor.end()
 
 
-@with_late_followers
 def waits_and_signals(cluster):
     with Pair(cluster) as pair:
         one, two = pair.actors
@@ -289,6 +289,7 @@ def getlk_names_who_is_here(cluster):
         three.end()
 
 
+@three_masters
 def whoever_dies_lets_go(cluster):
     with Pair(cluster, options="norestart") as pair:
         one, two = pair.actors
@@ -371,6 +372,7 @@ def a_late_end_of_a_handle_takes_no_later_lock(cluster):
         assert two.ask("set", "f", "r", 0, 10) == "ok"
 
 
+@three_masters
 def a_mount_ends_though_somebody_waits_for_a_lock(cluster):
     cluster.configure({"master": {"cluster": {"session_time": '"10min"'}}})  # its locks must not stay until its session expires
     with Pair(cluster) as pair:
@@ -424,6 +426,19 @@ def breaking_tells_the_holder(cluster):
         assert one.ask("set", "f", "u", 0, 0) == "ok"
         assert one.ask("write", "f", "x") == "ok"
         assert run([CAIRN, "lock", "ls", os.path.join(pair.mounts[0], "missing")], check=False).returncode == 1
+
+
+SHORT_SCENES = [waits_and_signals, a_circle_of_two_mounts_is_a_deadlock, getlk_names_who_is_here, a_closed_descriptor_takes_its_process_locks,
+                a_late_end_of_a_handle_takes_no_later_lock, breaking_tells_the_holder]
+
+
+@with_late_followers
+def short_scenes_of_two_mounts(cluster):
+    """They share a cluster, whose start costs more than a scene."""
+    for scene in SHORT_SCENES:
+        scene(cluster)
+        for mount in list(cluster.mounts):
+            cluster.umount(mount)
 
 
 # ---- SQLite
@@ -481,6 +496,7 @@ def sqlite_writers_on_two_mounts_lose_nothing(cluster):
         db.close()
 
 
+@three_masters
 def sqlite_in_wal_mode_admits_one_mount_at_a_time(cluster):
     cluster.up()
     here, there = (os.path.join(cluster.mount(name), "db") for name in "ab")
@@ -523,6 +539,7 @@ def sqlite_without_its_lock_undoes_no_commit(cluster):
 
 # ---- failures of masters
 
+@three_masters
 def the_first_calls_after_a_sleep_succeed(cluster):
     """Another mount has needed a lock in the meantime, which has ended the session. Programs that have lost nothing
     must not notice. SQLite has lost the lock of its transaction, and must."""
@@ -591,11 +608,9 @@ def an_election_keeps_locks(cluster):
         cluster.start(second)
 
 
-TESTS = [one_mount_is_like_a_local_directory, two_mounts_are_like_a_local_directory, waits_and_signals, a_circle_of_two_mounts_is_a_deadlock,
-         getlk_names_who_is_here, whoever_dies_lets_go, a_closed_descriptor_takes_its_process_locks,
-         a_late_end_of_a_handle_takes_no_later_lock, a_mount_ends_though_somebody_waits_for_a_lock, breaking_tells_the_holder,
-         the_first_calls_after_a_sleep_succeed, sqlite_on_one_mount_asks_nobody_for_locks, sqlite_writers_on_two_mounts_lose_nothing,
-         sqlite_in_wal_mode_admits_one_mount_at_a_time, sqlite_without_its_lock_undoes_no_commit]
+TESTS = [one_mount_is_like_a_local_directory, two_mounts_are_like_a_local_directory, short_scenes_of_two_mounts, whoever_dies_lets_go,
+         a_mount_ends_though_somebody_waits_for_a_lock, the_first_calls_after_a_sleep_succeed, sqlite_on_one_mount_asks_nobody_for_locks,
+         sqlite_writers_on_two_mounts_lose_nothing, sqlite_in_wal_mode_admits_one_mount_at_a_time, sqlite_without_its_lock_undoes_no_commit]
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["--player"]:
@@ -604,4 +619,4 @@ if __name__ == "__main__":
         sys.argv[1:3] = []
         main([an_election_keeps_locks], masters=3)
     else:
-        main(TESTS, masters=3)
+        main(TESTS)
