@@ -66,6 +66,8 @@ add_library(faulty_process MODULE faulty_process.cc)
 set_target_properties(faulty_process PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
 target_link_libraries(faulty_process PRIVATE cairn_warnings)
 cairn_system_test(restart_test restart_test.py LABELS quick NEEDS faulty_process)
+cairn_system_test(restart_ci_test restart_test.py LABELS ci
+  ARGS large_sequential_reads_continue quotas_and_snapshots_stay_exact)
 cairn_system_test(restart_limits_test restart_test.py LABELS ci
   ARGS a_full_cluster_loses_nothing_silently a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not)
 cairn_system_test(parallel_writes_test parallel_writes_test.py LABELS ci)
@@ -78,6 +80,9 @@ cairn_system_test(restart_programs_long_test restart_programs_test.py LABELS lon
   ARGS --seconds 120 READS deploy/examples)
 cairn_system_test(local_names_test local_names_test.py LABELS ci)
 cairn_system_test(faults_test faults_test.py LABELS quick)
+cairn_system_test(faults_ci_test faults_test.py LABELS ci
+  ARGS small_files_do_not_need_one_of_four a_flipped_byte_that_nobody_reads_is_found_and_repaired
+       a_server_that_is_gone_for_good_is_removed)
 # Mostly waits for elections.
 cairn_system_test(group_test group_test.py LABELS ci)
 cairn_system_test(group_long_test group_test.py LABELS long
@@ -94,7 +99,7 @@ cairn_system_test(failover_test failover_test.py LABELS quick)
 cairn_system_test(failover_long_test failover_test.py LABELS long ARGS --rounds 10)
 # Two and three mounts: each sees the others' changes immediately, even with an older kernel's features.
 cairn_system_test(coherence_test coherence_test.py LABELS quick ARGS each_kind_of_change_is_seen_at_once)
-cairn_system_test(coherence_long_test coherence_test.py LABELS long ARGS likewise_with_what_linux_6_1_has)
+cairn_system_test(coherence_long_test coherence_test.py LABELS long ARGS likewise_in_all_scenes likewise_with_what_linux_6_1_has)
 cairn_system_test(contended_names_test contended_names_test.py LABELS ci)
 cairn_system_test(contended_names_long_test contended_names_test.py LABELS long
   ARGS what_is_replaced_1500_times_can_be_opened)
@@ -185,7 +190,10 @@ cairn_system_test(submounts_test submounts_test.py LABELS ci)
 cairn_system_test(host_names_test host_names_test.py LABELS ci)
 # Random calls are compared with a model in memory, on one mount and two, with faults and crashes. By hand:
 # file_random_test.py TEST --seed N --seeds N.
-cairn_system_test(file_random_test file_random_test.py LABELS quick)
+cairn_system_test(file_random_test file_random_test.py LABELS quick
+  ARGS on_one_mount on_two_mounts_by_turns after_the_mount_was_killed after_one_of_two_mounts_was_killed)
+cairn_system_test(file_random_ci_test file_random_test.py LABELS ci
+  ARGS on_two_mounts_with_what_linux_6_1_has while_servers_die)
 cairn_system_test(file_random_long_test file_random_test.py LABELS long ARGS --seconds 300)
 cairn_system_test(programs_test programs_test.py LABELS ci)
 # podman stores images, containers and a volume on a mount.
@@ -205,6 +213,9 @@ cairn_system_test(databases_long_test databases_test.py LABELS long
 cairn_system_test(command_callers_test command_callers_test.py LABELS ci)
 cairn_system_test(trash_test trash_test.py LABELS ci)
 cairn_system_test(snapshot_test snapshot_test.py LABELS quick)
+cairn_system_test(snapshot_ci_test snapshot_test.py LABELS ci
+  ARGS a_rollback_is_not_alone a_rollback_keeps_the_settings_below a_schedule_survives_a_failover
+       the_list_leads_to_the_snapshots_above)
 cairn_system_test(snapshot_long_test snapshot_test.py LABELS long
   ARGS a_stopped_mount_delays_a_snapshot_until_its_session_ends)
 cairn_system_test(snapshot_backup_test snapshot_backup_test.py LABELS ci READS docs)

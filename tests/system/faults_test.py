@@ -580,11 +580,11 @@ def cairn_reports_and_ends_cleanly(cluster):
 
 if __name__ == "__main__":
     main([a_chunkserver_killed_while_writing, a_chunkserver_killed_while_reading, a_chunkserver_stopped_does_not_hang_anybody,
-          small_files_do_not_need_a_stopped_chunkserver, small_files_do_not_need_one_of_four,
-          writing_goes_on_after_two_chunkservers_were_stopped_for_a_while, who_waits_for_a_master_can_be_killed,
-          who_is_killed_does_not_wait_for_what_it_wrote, who_is_ended_does_not_wait_for_any_chunkserver,
-          a_chunkserver_restarted_between_write_and_fsync, the_master_restarts_in_the_middle_of_a_copy, data_waits_for_the_master_as_long_as_it_is_away,
-          a_writer_killed_in_mid_write_leaves_one_answer, the_session_of_a_killed_mount_ends_at_once,
-          everything_killed_at_once, a_flipped_byte_is_found_and_repaired,
-          a_flipped_byte_that_nobody_reads_is_found_and_repaired, a_server_that_is_gone_for_good_is_removed,
-          what_is_started_again_from_the_mount_does_not_keep_it_busy, cairn_reports_and_ends_cleanly])
+          small_files_do_not_need_a_stopped_chunkserver, writing_goes_on_after_two_chunkservers_were_stopped_for_a_while,
+          who_waits_for_a_master_can_be_killed, who_is_killed_does_not_wait_for_what_it_wrote, who_is_ended_does_not_wait_for_any_chunkserver,
+          a_chunkserver_restarted_between_write_and_fsync, the_master_restarts_in_the_middle_of_a_copy,
+          data_waits_for_the_master_as_long_as_it_is_away, a_writer_killed_in_mid_write_leaves_one_answer,
+          the_session_of_a_killed_mount_ends_at_once, everything_killed_at_once, a_flipped_byte_is_found_and_repaired,
+          what_is_started_again_from_the_mount_does_not_keep_it_busy, cairn_reports_and_ends_cleanly],
+         only_by_name=[small_files_do_not_need_one_of_four, a_flipped_byte_that_nobody_reads_is_found_and_repaired,
+                       a_server_that_is_gone_for_good_is_removed])

@@ -340,6 +340,6 @@ if __name__ == "__main__":
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     main([open_files_stay, accepted_writes_stay_while_no_server_has_them, a_hanging_process_is_replaced,
           a_request_that_crashes_two_processes_is_dropped, a_failed_upgrade_leaves_the_previous_program,
-          a_crash_during_a_renewal_keeps_the_certificate, reads_during_a_restart_have_all_appends, large_sequential_reads_continue,
-          remounts_that_cannot_work_are_refused, quotas_and_snapshots_stay_exact],
-         only_by_name=[a_full_cluster_loses_nothing_silently, a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not], masters=3)
+          a_crash_during_a_renewal_keeps_the_certificate, reads_during_a_restart_have_all_appends, remounts_that_cannot_work_are_refused],
+         only_by_name=[large_sequential_reads_continue, quotas_and_snapshots_stay_exact, a_full_cluster_loses_nothing_silently,
+                       a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not], masters=3)

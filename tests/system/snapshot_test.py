@@ -1,7 +1,7 @@
 """cairn snapshot and cairn clone -r: snapshots equal the tree of one instant on every mount, and can be compared and
 restored.
 
-    snapshot_test.py [NAME...]      only by name: a_stopped_mount_delays_a_snapshot_until_its_session_ends
+    snapshot_test.py [NAME...]      some tests run only by name: see the end of the file
 """
 
 import errno
@@ -506,8 +506,8 @@ def the_list_leads_to_the_snapshots_above(cluster):
 
 if __name__ == "__main__":
     main([a_snapshot_keeps_everything, diff_names_each_change, clones_and_restores_equal_the_original, an_interrupted_restore_loses_nothing,
-          a_rollback_keeps_the_settings_below, a_refused_rollback_leaves_nothing, a_snapshot_follows_a_lower_goal_and_the_command_says_so,
-          a_rollback_is_not_alone, a_rollback_moves_no_export_or_mountpoint_aside, shortened_names_keep_whole_characters,
-          a_snapshot_is_one_instant, a_schedule_survives_a_failover, a_snapshot_waits_for_a_stopped_mount, owners_and_exports_limit_access,
-          the_list_leads_to_the_snapshots_above],
-         only_by_name=[a_stopped_mount_delays_a_snapshot_until_its_session_ends])
+          a_refused_rollback_leaves_nothing, a_snapshot_follows_a_lower_goal_and_the_command_says_so,
+          a_rollback_moves_no_export_or_mountpoint_aside, shortened_names_keep_whole_characters, a_snapshot_is_one_instant,
+          a_snapshot_waits_for_a_stopped_mount, owners_and_exports_limit_access],
+         only_by_name=[a_rollback_is_not_alone, a_rollback_keeps_the_settings_below, a_schedule_survives_a_failover,
+                       the_list_leads_to_the_snapshots_above, a_stopped_mount_delays_a_snapshot_until_its_session_ends])
