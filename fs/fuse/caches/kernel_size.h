@@ -47,8 +47,9 @@ class KernelSize {
   uint64_t cleared_end() const { return cleared_end_; }
   // The end of this write-back of a mapping, if it has only the kernel's zeros in place of that data. Leave it out.
   ByteRange cleared_in(uint64_t offset, std::string_view data) const;
-  // Whether the mount's next process must drop the pages, because it will not know of such data.
-  bool has_hidden_tail() const { return cleared_end_ != 0 || (min_ != 0 && read_end_ > min_); }
+  // Whether the mount's next process must drop the pages, because it will not know of such data. After a restart, the
+  // kernel's size is unknown, so any READ may have brought some.
+  bool has_hidden_tail() const { return cleared_end_ != 0 || read_end_ > min_; }
 
   // ---- events
   void told(uint64_t size, const KernelPages& pages);  // in an answer, which the kernel may ignore

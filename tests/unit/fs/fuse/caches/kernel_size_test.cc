@@ -55,6 +55,16 @@ TEST_F(KernelSizeTest, TheLastPageHasDataPastTheSizeUntilATruncation) {
   EXPECT_EQ(size_.cleared_end(), 0U);
 }
 
+// Found by `cairn_sim --kernel --elections --restarts --seed 987172565`.
+TEST_F(KernelSizeTest, ASecondSuccessorLearnsOfDataPastTheSize) {
+  KernelSize inherited(100);
+  EXPECT_FALSE(inherited.has_hidden_tail());
+  inherited.read_answered(kFirstPage, 200);
+  EXPECT_TRUE(inherited.has_hidden_tail());
+  inherited.pages_dropped();
+  EXPECT_FALSE(inherited.has_hidden_tail());
+}
+
 TEST_F(KernelSizeTest, AWriteBackLeavesOutTheKernelsZerosUntilThePageIsReadAgain) {
   const auto left_out = [this](const std::string& stored) {
     const ByteRange range = size_.cleared_in(0, stored + std::string(4096 - stored.size(), '\0'));
