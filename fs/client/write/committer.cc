@@ -132,8 +132,10 @@ Task<Outcome> Committer::conclude(Kind kind, Result<void> done, WriteErrors::Mom
   // The end of a session has already dropped the refused data.
   if (removed || (outcome.kind == Outcome::Kind::kRefused && !errors_.session_ended_since(asked))) sender_.discard();
   if (removed) outcome = {};
-  // A background sync without an answer is repeated, and is not an error yet.
-  const bool repeated = outcome.kind == Outcome::Kind::kKept && kind == Kind::kBackground;
+  // A sync without an answer is repeated in the background. It is an error for the file's programs only if one of them
+  // has asked for it, and not a snapshot, a recall or a command.
+  const bool is_for_others = (kind == Kind::kAll || kind == Kind::kSeal) && is_temporary(outcome.error.code);
+  const bool repeated = outcome.kind == Outcome::Kind::kKept && (kind == Kind::kBackground || is_for_others);
   if (repeated && !late_) {
     log_warning("client.write_back_failed", "inode={} kept_bytes={} error={}", inode_.id(), sender_.unsynced_bytes(),
                 quoted(outcome.error.message()));

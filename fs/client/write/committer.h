@@ -46,8 +46,8 @@ class Committer {
   // Makes everything that was written so far durable, and reports it to the masters. All waits together have
   // one deadline, except for requests to chunkservers that are in flight then. Abandoning the `request` ends only the
   // wait for an earlier sync.
-  // The handles get errors too, unless a background sync keeps the data (Outcome), or the wait for an earlier sync
-  // times out. Lost data of a removed file that no handle can write is not an error.
+  // The handles get errors too, unless the data is kept (Outcome) and no program has asked for this sync, or the wait
+  // for an earlier sync times out. Lost data of a removed file that no handle can write is not an error.
   Task<Result<void>> sync(Kind kind, RequestId request = 0);
   bool syncing() const { return syncing_; }
   // While the permit exists, no commit is in flight, and none begins.

@@ -85,10 +85,12 @@ TEST_F(CommitterTest, AnFsyncWithoutAnAnswerKeepsAnExtension) {
   EXPECT_TRUE(parts_.pending.dirty());
 }
 
-TEST_F(CommitterTest, ABackgroundSyncWithoutAnAnswerIsNotAnErrorOfTheHandles) {
+// `cairn_sim --silence --seed 987172391` found this for the flush before a snapshot.
+TEST_F(CommitterTest, ASyncWithoutAnAnswerThatNoProgramAskedForIsNotAnErrorOfTheHandles) {
   EXPECT_TRUE(parts_.write(0, 5));
   cluster_.cut_off_master();
-  EXPECT_FALSE(parts_.run(committer_.sync(CommitKind::kBackground)));
+  for (const CommitKind kind : {CommitKind::kBackground, CommitKind::kAll, CommitKind::kSeal})
+    EXPECT_FALSE(parts_.run(committer_.sync(kind)));
   EXPECT_EQ(parts_.errors.count(), 0u);
   EXPECT_TRUE(parts_.pending.dirty());
 }
