@@ -22,13 +22,6 @@ ClientOptions with_memory(ClientOptions options) {
   if (!options.memory) options.memory = std::make_shared<StateMemory>();
   return options;
 }
-
-// The known inodes with names in the directory.
-std::vector<InodeId> inodes_in(const Names& names, InodeId directory) {
-  std::vector<InodeId> found;
-  names.each(directory, [&found](InodeId child) { found.push_back(child); });
-  return found;
-}
 }  // namespace
 
 Client::Client(World& world_in, ClientOptions options_in)
@@ -199,7 +192,7 @@ void Client::connect_parts() {
   master.set_origins([this](const MetaOp& op, RequestId request) { return origins.of(op, request); });
   journal.on_refused([this](const MetaOp& op, const std::vector<InodeId>& touched) { change_refused(op, touched); });
   leases.set_busy([this](const Inode& inode) { return idle_leases.is_busy(inode); });
-  leases.set_inodes_in([this](InodeId directory) { return inodes_in(names, directory); });
+  leases.set_inodes_in(std::bind_front(&Names::next_inodes, &names));
   locks.set_want_lease([this](InodeId inode) { tasks.spawn(ops::take_lease_for_locks(*this, inode)); });
   inodes.on_loss(std::bind_front(&LostFiles::add, &lost_files));
   locks.on_lost([this](const auto& lost, const auto& ids) { handles.locks_lost(lost, ids, master.sessions_lapse()); });

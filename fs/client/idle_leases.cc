@@ -9,7 +9,8 @@ namespace {
 // asking the masters (Journal).
 constexpr Duration kQuietTime = std::chrono::seconds(5);
 constexpr Duration kExclusiveTime = std::chrono::seconds(60);
-constexpr Duration kLowerPause = std::chrono::milliseconds(100);  // between two searches of a directory (lower_beside)
+constexpr Duration kLowerPause = std::chrono::milliseconds(100);  // after lower_beside() has found nothing
+constexpr size_t kLoweredAtOnceMax = 4096;                        // in one directory, for one recall
 }  // namespace
 
 // Lowers the inode's lease if possible. False: the lease is needed.
@@ -33,11 +34,11 @@ void IdleLeases::lower_below(InodeId directory) {
   while (!next.empty()) {
     InodeId id = next.back();
     next.pop_back();
-    names_.each(id, [&](InodeId child) {
+    for (const InodeId child : names_.next_inodes(id, kLoweredAtOnceMax)) {
       Inode* inode = inodes_.find(child);
-      if (!inode || !leases_.exclusive(*inode) || leases_.recalling(*inode)) return;
+      if (!inode || !leases_.exclusive(*inode) || leases_.recalling(*inode)) continue;
       if (lower_unused(*inode) && inode->attributes.type == FileType::kDirectory) next.push_back(child);
-    });
+    }
   }
 }
 
@@ -50,11 +51,11 @@ void IdleLeases::lower_beside(const Inode& file) {
   if (!directory || (last == directory && now < when + kLowerPause)) return;
   last = directory;
   when = now;
-  names_.each(directory, [&](InodeId child) {
+  for (const InodeId child : names_.next_inodes(directory, kLoweredAtOnceMax)) {
     Inode* inode = inodes_.find(child);
     bool other = inode && inode != &file && inode->attributes.type != FileType::kDirectory;
-    if (other && leases_.exclusive(*inode) && !leases_.recalling(*inode)) lower_unused(*inode);
-  });
+    if (other && leases_.exclusive(*inode) && !leases_.recalling(*inode) && lower_unused(*inode)) last = {};
+  }
 }
 
 void IdleLeases::lower_near(InodeId id) {

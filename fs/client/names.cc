@@ -17,6 +17,7 @@ constexpr uint64_t kEntriesOfOneChange = 300;  // with their attributes, in the 
 // Limits for listing a directory during a lookup, which waits for it.
 constexpr uint64_t kListedAtOnceMax = 5'000;
 constexpr uint64_t kNamedAtOnceMax = 100'000;
+constexpr size_t kBucketsPerName = 3;  // in a hash table that has just grown
 }  // namespace
 
 Names::Directory& Names::directory_of(InodeId inode) {
@@ -104,6 +105,22 @@ std::optional<InodeId> Names::find(InodeId inode, const std::string& name) {
   auto known = directory.names.find(name);
   if (known == directory.names.end()) return directory.complete ? std::optional<InodeId>(InodeId{}) : std::nullopt;
   return directory.certain(known->second) ? std::optional<InodeId>(known->second.inode) : std::nullopt;
+}
+
+std::vector<InodeId> Names::next_inodes(InodeId inode, size_t count) {
+  std::vector<InodeId> inodes;
+  const auto found = directories_.find(inode);
+  if (found == directories_.end()) return inodes;
+  const auto& names = found->second.names;
+  size_t& bucket = found->second.next_bucket;
+  const size_t buckets = std::min(names.bucket_count(), kBucketsPerName * count);
+  for (size_t i = 0; i < buckets && inodes.size() < count; ++i) {
+    bucket = (bucket + 1) % names.bucket_count();
+    for (auto name = names.begin(bucket); name != names.end(bucket); ++name) {
+      if (name->second.inode) inodes.push_back(name->second.inode);
+    }
+  }
+  return inodes;
 }
 
 void Names::placed(InodeId inode, const std::string& name, const Attributes& attributes) {

@@ -48,15 +48,9 @@ class Names {
   // The inode of a name that the other placed() has stored, if its attributes are still valid. No value: unknown.
   std::optional<InodeId> placed(InodeId directory, const std::string& name);
 
-  // Calls `visit` with the inode of each known name.
-  template <class Visit>
-  void each(InodeId directory, Visit visit) const {
-    auto found = directories_.find(directory);
-    if (found == directories_.end()) return;
-    for (const auto& [name, known] : found->second.names) {
-      if (known.inode) visit(known.inode);
-    }
-  }
+  // The inodes of about `count` known names. Each call continues where the previous one has stopped, and after the last
+  // name begins again. Its time does not depend on the size of the directory.
+  std::vector<InodeId> next_inodes(InodeId directory, size_t count);
 
   // ---- own changes in flight: other mounts may already see them, so do not answer these names from the cache
   using Change = std::multiset<std::pair<InodeId, std::string>>::iterator;
@@ -114,6 +108,7 @@ class Names {
     uint64_t lent_at = 0;
     bool by_turns = false;  // lent() was called before
     std::unordered_map<std::string, Name> names;
+    size_t next_bucket = 0;  // of `names`, for next_inodes()
     // Sorted by cookie. If `listed`, complete and valid; otherwise the pages received so far, while `listing_goes_on`.
     std::vector<Listed> listing;
     size_t position = 0;  // in `listing`, of the last inode that files_after() found

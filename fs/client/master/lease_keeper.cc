@@ -21,7 +21,7 @@ constexpr size_t kTakeRoundsMax = 100;  // of catch_up()
 constexpr uint8_t kToldInVainMax = 4;   // recalls in a row without a use in between
 // Of one directory: files that were recalled since this mount has used any of them.
 constexpr uint8_t kFilesInVainMin = 3;
-constexpr uint8_t kFilesInVainMax = 24;
+constexpr uint8_t kFilesInVainMax = 10;  // so one recall looks at 4,096 names at most
 constexpr size_t kFirstFilesReturned = 32;
 
 bool takes_away(const Recall& recall) {
@@ -504,11 +504,12 @@ void LeaseKeeper::file_told_in_vain(Inode& directory) {
   uint8_t& files = directory.lease.files_in_vain;
   files = std::min<uint8_t>(files + 1, kFilesInVainMax);
   if (files < kFilesInVainMin || !inodes_in_) return;
-  size_t left = kFirstFilesReturned << (files - kFilesInVainMin);
-  for (const InodeId id : inodes_in_(directory.id())) {
+  bool any = false;
+  for (const InodeId id : inodes_in_(directory.id(), kFirstFilesReturned << (files - kFilesInVainMin))) {
     Inode* file = inodes_.find(id);
-    if (file && return_soon(*file) && --left == 0) break;
+    if (file && return_soon(*file)) any = true;
   }
+  if (!any) files = 0;
 }
 
 // Returns false if the lease is not held, or in use. The last one is returned first.

@@ -38,8 +38,9 @@ class LeaseKeeper {
   void start(Handler handler, Forget forget);
   // `busy`: whether the inode is in use, so that its exclusive lease is not returned.
   void set_busy(std::function<bool(const Inode&)> busy) { busy_ = std::move(busy); }
-  // `inodes_in`: the known inodes in a directory.
-  void set_inodes_in(std::function<std::vector<InodeId>(InodeId)> inodes_in) { inodes_in_ = std::move(inodes_in); }
+  // `inodes_in`: see Names::next_inodes().
+  using InodesIn = std::function<std::vector<InodeId>(InodeId directory, size_t count)>;
+  void set_inodes_in(InodesIn inodes_in) { inodes_in_ = std::move(inodes_in); }
   // Sends no more requests. Call before closing the MasterLink.
   void stop_asking() { stopping_ = true; }
   Task<void> stop();
@@ -165,7 +166,7 @@ class LeaseKeeper {
   Handler handler_;
   Forget forget_;
   std::function<bool(const Inode&)> busy_;
-  std::function<std::vector<InodeId>(InodeId)> inodes_in_;
+  InodesIn inodes_in_;
   bool stopping_ = false;
   bool reporting_ = false;  // between held() and told()
   uint64_t reports_ = 0;

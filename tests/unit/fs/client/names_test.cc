@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <set>
 
 namespace cairn {
 namespace {
@@ -247,6 +248,20 @@ TEST_F(NamesTest, AllNamesAreListedWithTheFirstLookupOfATurn) {
   EXPECT_EQ(names_.ask(kFolder, 10, 0), Names::Ask::kOne);
   EXPECT_EQ(names_.ask(kFolder, 10, 2), Names::Ask::kAllNames);
   EXPECT_EQ(names_.ask(kFolder, 10, 2), Names::Ask::kOne) << "the listing has failed";
+}
+
+TEST_F(NamesTest, ADirectoryIsVisitedInSmallSteps) {
+  constexpr size_t kNames = 90, kStep = 5;
+  for (uint64_t i = 0; i < kNames; ++i)
+    names_.looked_up(folder(1), std::to_string(i), InodeId(100 + i));
+  std::set<InodeId> visited;
+  for (size_t step = 0; step < 2 * kNames / kStep; ++step) {
+    const std::vector<InodeId> some = names_.next_inodes(kFolder, kStep);
+    EXPECT_LE(some.size(), 3 * kStep);
+    visited.insert(some.begin(), some.end());
+  }
+  EXPECT_EQ(visited.size(), kNames);
+  EXPECT_EQ(names_.next_inodes(kFolder, 1000).size(), kNames);
 }
 
 }  // namespace
