@@ -1,6 +1,7 @@
 #include "common/locks/lock_waits.h"
 
 #include <algorithm>
+#include <ranges>
 
 namespace cairn {
 
@@ -22,12 +23,16 @@ void LockWaits::remove(Id id) {
   auto queue = queues_.find(wait.inode);
   queue->second.erase({wait.place, id});
   if (queue->second.empty()) queues_.erase(queue);
-  if (auto owner = owners_.find(owner_of(wait.lock)); owner != owners_.end()) {
-    owner->second.erase(id);
-    if (owner->second.empty()) owners_.erase(owner);
-  }
+  wake(id);
   if (auto session = sessions_.find(wait.lock.session); --session->second == 0) sessions_.erase(session);
   waits_.erase(found);
+}
+
+void LockWaits::wake(Id id) {
+  const auto owner = owners_.find(owner_of(waits_.at(id).lock));
+  if (owner == owners_.end()) return;
+  owner->second.erase(id);
+  if (owner->second.empty()) owners_.erase(owner);
 }
 
 const LockWaits::Wait* LockWaits::find(Id id) const {
@@ -76,12 +81,14 @@ std::vector<InodeId> LockWaits::inodes() const {
 }
 
 std::vector<FileLock> LockWaits::of_inode(InodeId inode) const {
-  std::vector<FileLock> all;
-  auto queue = queues_.find(inode);
-  if (queue == queues_.end()) return all;
-  for (const auto& [place, id] : queue->second)
-    all.push_back(waits_.at(id).lock);
-  return all;
+  const auto lock_of = [this](Id id) { return waits_.at(id).lock; };
+  return queue_of(inode) | std::views::transform(lock_of) | std::ranges::to<std::vector>();
+}
+
+std::vector<LockWaits::Id> LockWaits::queue_of(InodeId inode) const {
+  const auto queue = queues_.find(inode);
+  return queue == queues_.end() ? std::vector<Id>()
+                                : queue->second | std::views::values | std::ranges::to<std::vector>();
 }
 
 size_t LockWaits::of_session(SessionId session) const {

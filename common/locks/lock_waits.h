@@ -27,6 +27,8 @@ class LockWaits {
   // Adds a request at `place`, or after all others if that is 0.
   Id add(InodeId inode, const FileLock& lock, uint64_t place);
   void remove(Id id);
+  // The request keeps its place, but its owner no longer counts as waiting for in_a_circle().
+  void wake(Id id);
   const Wait* find(Id id) const;
 
   // The requests that can all be granted now, in the order of their places. Those that conflict with an earlier one in
@@ -39,6 +41,7 @@ class LockWaits {
 
   std::vector<InodeId> inodes() const;
   std::vector<FileLock> of_inode(InodeId inode) const;  // in the order of their places
+  std::vector<Id> queue_of(InodeId inode) const;        // likewise
   size_t of_session(SessionId session) const;
   bool others_wait(InodeId inode, SessionId session) const;
   size_t size() const { return waits_.size(); }

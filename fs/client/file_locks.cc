@@ -189,6 +189,10 @@ Task<Result<void>> FileLocks::set(InodeId inode, HandleId handle, FileLock lock,
     // Only before waiting for the mutex: if the process is killed meanwhile, release() queues behind this request.
     if (lock.mode != LockMode::kUnlock) state->used[lock.owner].insert(handle);
     Semaphore::Permit guard = co_await state->mutex.lock();
+    // Other mounts wait for a turn at the master until this one has asked for the lock there.
+    if (const std::optional<uint64_t> turn = std::exchange(queueing.turn, std::nullopt);
+        turn && (wait->given_up() || decides(inode, *state)))
+      tasks_->spawn(cancel_wait(*turn));
     if (wait && wait->given_up()) co_return Error(ErrorCode::kInterrupted);
     if (session != master_.session()) co_return session_ended(ErrorCode::kSessionEnded);
     if (lock.mode == LockMode::kUnlock && state->mine.within(lock).empty() && !state->unsure) co_return Result<void>();
@@ -380,7 +384,7 @@ Task<Result<void>> FileLocks::wait_for_turn(InodeId inode, State& state, Semapho
       wait->queued = LockWait::Queued{.from = now, .before = world_.executor().causes().explain(queueing.began, now)};
     wait->queued->until.reset();
     Task<Result<void>> waiting =
-        is_here ? wait_here(inode, state, lock, wait, here_until) : wait_at_master(inode, lock, wait, queueing.place);
+        is_here ? wait_here(inode, state, lock, wait, here_until) : wait_at_master(inode, lock, wait, queueing);
     waited = co_await std::move(waiting);
     wait->queued->until = world_.clock().now();
   }
@@ -400,15 +404,16 @@ Task<Result<void>> FileLocks::wait_here(InodeId inode, State& state, FileLock lo
 }
 
 Task<Result<void>> FileLocks::wait_at_master(InodeId inode, const FileLock& lock, std::shared_ptr<LockWait> wait,
-                                             uint64_t& place) {
+                                             Queueing& queueing) {
   if (wait->given_up()) co_return Error(ErrorCode::kInterrupted);
   const uint64_t number = next_wait_++;
-  const WaitLockRequest request{.inode = inode, .lock = lock, .wait = number, .place = place};
+  const WaitLockRequest request{.inode = inode, .lock = lock, .wait = number, .place = queueing.place};
   wait->when_given_up([this, number] { tasks_->spawn(cancel_wait(number)); });
   auto reply = co_await master_.ask_session(request, world_.clock().now() + kWaitAtMaster, true);
   wait->when_given_up(nullptr);
   if (wait->given_up()) co_return Error(ErrorCode::kInterrupted);
-  if (reply) place = reply->place;
+  if (reply) queueing.place = reply->place;
+  if (reply) queueing.turn = number;
   if (reply || reply.failed_with(ErrorCode::kTimeout)) co_return Result<void>();
   if (reply.failed_with(ErrorCode::kDeadlock)) co_return reply.error();
   // If no master responds, the next attempt to set the lock returns the error.

@@ -84,6 +84,7 @@ class FileLocks {
   struct Queueing {
     TimePoint began{};
     uint64_t place = 0;  // at the master
+    std::optional<uint64_t> turn = {};  // the number of a wait that the master has just answered
   };
   class Using;  // keeps a State while it is in use
 
@@ -108,7 +109,7 @@ class FileLocks {
   Task<Result<void>> wait_here(InodeId inode, State& state, FileLock lock, std::shared_ptr<LockWait> wait,
                                TimePoint until);
   Task<Result<void>> wait_at_master(InodeId inode, const FileLock& lock, std::shared_ptr<LockWait> wait,
-                                    uint64_t& place);
+                                    Queueing& queueing);
   Task<void> cancel_wait(uint64_t number);
   Task<void> release(InodeId inode, std::vector<uint64_t> owners);
   Task<void> tell_later(InodeId inode, std::optional<Duration> delay = {});

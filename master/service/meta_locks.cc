@@ -1,6 +1,7 @@
 #include "master/service/meta_locks.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "common/namespace/operations.h"
@@ -31,16 +32,22 @@ Task<Result<MutationReply>> MetaLocks::change(MutateRequest request, TimePoint d
   Result<void> able;
   if (may_conflict()) able = co_await sessions_.wait_known(session, inode, InodeUse::kRead, deadline);
   if (able && may_conflict()) able = co_await prepare(session, inode, interest, deadline);
-  if (const auto* set = std::get_if<SetLockOp>(&request.op); set && able) {
+  std::optional<uint64_t> locker;
+  if (const auto* set = std::get_if<SetLockOp>(&request.op); set && able && what.locks == LockChange::kSet) {
     FileLock wanted = set->lock;
     wanted.session = session;
-    able = co_await locks_.need_silent_holders(inode, std::move(wanted), deadline);
+    locker = wanted.owner;
+    able = co_await locks_.need_silent_holders(inode, wanted, deadline);
+    if (able) co_await locks_.wait_for_turns(inode, std::move(wanted));
   }
   if (!able) co_return able.error();
   clear_fields_unknown_to_group(core_, request.op);
+  LockRequests::Interest release = locker ? LockRequests::Interest() : locks_.releasing(inode);
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(std::move(request), what.frees_space);
-  if (!reply) co_return reply;
+  release.reset();
+  if (what.locks != LockChange::kRemove) locks_.end_turns(inode, session, locker);
   locks_.changed(inode);
+  if (!reply) co_return reply;
   reply->leased_elsewhere =
       std::ranges::any_of(leases_.holders(inode), [&](const auto& holder) { return holder.session != session; });
   const bool takes_turns = lockers_.note(inode, session, core_.world().clock().now());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <utility>
 
 namespace cairn {
 
@@ -12,7 +13,7 @@ constexpr Duration kMargin = std::chrono::milliseconds(500);  // before the requ
 // Per session. Each wait occupies a request on the session's connection, which needs some for other purposes.
 constexpr size_t kLockWaitsMax = 4096;
 // By then, a client that was woken has set its lock, or will not. The next ones may try.
-constexpr Duration kLookAgain = std::chrono::seconds(1);
+constexpr Duration kTurnTime = std::chrono::seconds(1);
 
 std::string lock_was_needed(InodeId inode) {
   return "another mount needed its lock on inode " + to_string(inode);
@@ -23,6 +24,7 @@ LockRequests::LockRequests(MasterCore& core, Recalls& recalls, Lapses& lapses)
     : core_(core),
       recalls_(recalls),
       lapses_(lapses),
+      changed_(core.world().executor()),
       waiting_(core.world().metrics().gauge("cairn_master_locks_waited_for", "Requests that wait for a lock.")),
       deadlocks_(core.world().metrics().counter("cairn_master_lock_deadlocks_total",
                                                 "Lock requests that were refused because of a deadlock.")),
@@ -46,18 +48,18 @@ Task<Result<WaitLockReply>> LockRequests::wait(WaitLockRequest request, TimePoin
   auto wake = std::make_shared<Condition>(core_.world().executor());
   LockWaits::Id id = waits_.add(request.inode, request.lock, request.place);
   uint64_t place = waits_.find(id)->place;  // the client keeps its place however the wait ends
-  waiters_[id] = wake;
+  const Number number(request.session, request.wait);
+  waiters_[id] = {.wake = wake, .number = number};
   // A request that was sent again replaces the first one.
-  const std::pair number(request.session, request.wait);
   cancel({.session = request.session, .wait = request.wait});
   numbers_[number] = id;
   waiting_.set(static_cast<double>(waits_.size()));
   // A session that decides about these locks must hand them over first. No other one gets that right while this one
   // waits.
   Result<void> waited = co_await recalls_.wait_written(request.inode, request.session, until);
-  if (waited && waits_.find(id)) waited = co_await wait_in_queue(request.inode, id, wake, until);
-  let_go(id);
-  if (auto own = numbers_.find(number); own != numbers_.end() && own->second == id) numbers_.erase(own);
+  const auto has_no_turn = [this, id] { return waiters_.contains(id) && !waiters_.at(id).has_turn; };
+  if (waited && has_no_turn()) waited = co_await wait_in_queue(request.inode, id, wake, until);
+  if (has_no_turn()) let_go(id);
   if (!waited) co_return waited.error();
   co_return WaitLockReply{.place = place};
 }
@@ -70,7 +72,11 @@ Task<Result<void>> LockRequests::wait_in_queue(InodeId inode, LockWaits::Id id, 
   }
   need_awaited_holders(inode);
   std::vector<LockWaits::Id> free = waits_.free_now(inode, core_.machine().locks(inode));
-  if (std::ranges::find(free, id) == free.end()) (void)co_await wake->wait_until(core_.world().clock(), until);
+  if (std::ranges::contains(free, id)) {
+    begin_turn(id);
+  } else {
+    (void)co_await wake->wait_until(core_.world().clock(), until);
+  }
   co_return Result<void>();
 }
 
@@ -97,10 +103,58 @@ void LockRequests::let_go(LockWaits::Id id) {
   waits_.remove(id);
   auto found = waiters_.find(id);
   if (found == waiters_.end()) return;
-  found->second->notify_all();
+  found->second.wake->notify_all();
+  if (auto own = numbers_.find(found->second.number); own != numbers_.end() && own->second == id) numbers_.erase(own);
   waiters_.erase(found);
   waiting_.set(static_cast<double>(waits_.size()));
 }
+
+// ---------------------------------------------------------------- turns
+
+void LockRequests::begin_turn(LockWaits::Id id) {
+  Waiter& waiter = waiters_.at(id);
+  if (std::exchange(waiter.has_turn, true)) return;
+  waits_.wake(id);
+  waiter.wake->notify_all();
+  tasks_.spawn(limit_turn(waits_.find(id)->inode, id));
+}
+
+Task<void> LockRequests::limit_turn(InodeId inode, LockWaits::Id id) {
+  (void)co_await tasks_.sleep_for(kTurnTime);
+  if (!waiters_.contains(id)) co_return;
+  let_go(id);
+  changed(inode);
+}
+
+void LockRequests::end_turns(InodeId inode, SessionId session, std::optional<uint64_t> owner) {
+  for (const LockWaits::Id id : waits_.queue_of(inode)) {
+    const FileLock& lock = waits_.find(id)->lock;
+    if (waiters_.at(id).has_turn && lock.session == session && owner.value_or(lock.owner) == lock.owner) let_go(id);
+  }
+}
+
+// A mount sets one lock of a file at a time. So a session with a turn never waits, or two could wait for each other.
+bool LockRequests::would_overtake(InodeId inode, const FileLock& wanted) const {
+  bool overtakes = false;
+  for (const LockWaits::Id id : waits_.queue_of(inode)) {
+    const FileLock& lock = waits_.find(id)->lock;
+    const bool has_turn = waiters_.at(id).has_turn;
+    if (lock.session == wanted.session) {
+      if (has_turn) return false;
+    } else if (in_the_way(lock, wanted) && (has_turn || releases_.contains({inode, {}}))) {
+      overtakes = true;
+    }
+  }
+  return overtakes;
+}
+
+Task<void> LockRequests::wait_for_turns(InodeId inode, FileLock wanted) {
+  const TimePoint until = core_.world().clock().now() + kTurnTime;
+  for (Result<void> in_time; in_time && would_overtake(inode, wanted);)
+    in_time = co_await changed_.wait_until(core_.world().clock(), until);
+}
+
+// ---------------------------------------------------------------- changes of the queue
 
 void LockRequests::cancel(const CancelWaitRequest& request) {
   auto found = numbers_.find({request.session, request.wait});
@@ -112,17 +166,10 @@ void LockRequests::cancel(const CancelWaitRequest& request) {
 }
 
 void LockRequests::changed(InodeId inode) {
-  std::vector<LockWaits::Id> free = waits_.free_now(inode, core_.machine().locks(inode));
-  for (LockWaits::Id id : free)
-    let_go(id);
+  for (const LockWaits::Id id : waits_.free_now(inode, core_.machine().locks(inode)))
+    begin_turn(id);
   need_awaited_holders(inode);
-  if (!free.empty() && looking_again_.insert(inode).second) tasks_.spawn(look_again(inode));
-}
-
-Task<void> LockRequests::look_again(InodeId inode) {
-  (void)co_await tasks_.sleep_for(kLookAgain);
-  looking_again_.erase(inode);
-  changed(inode);
+  changed_.notify_all();
 }
 
 void LockRequests::drop_waits(SessionId session) {
@@ -134,6 +181,7 @@ void LockRequests::drop_waits(SessionId session) {
     let_go(id);
   for (InodeId inode : waits_.inodes())
     changed(inode);
+  changed_.notify_all();
 }
 
 }  // namespace cairn

@@ -242,7 +242,8 @@ TEST_F(Locks, BreakingAsksTellsAndDoes) {
   ASSERT_TRUE(why);
   ASSERT_THAT(why->leases, SizeIs(1));
   EXPECT_EQ(why->leases[0].session, anna_.session());
-  EXPECT_THAT(why->locks, IsEmpty());
+  ASSERT_THAT(why->locks, SizeIs(1));  // Bert stays in the queue during his turn
+  EXPECT_EQ(why->locks[0].lock.session, bert_.session());
 }
 
 TEST_F(Locks, BreakingLeavesALockToWhoHasWaitedForIt) {
