@@ -34,10 +34,11 @@ class ChangeGate {
   class Inside {
    public:
     explicit Inside(ChangeGate& gate) : gate_(gate) { ++gate_.inside_; }
+    // A copy continues the same change, so the gate may be closed.
+    Inside(const Inside& other) : Inside(other.gate_) {}
     ~Inside() {
       if (--gate_.inside_ == 0 && gate_.closed_ > 0) gate_.changed_.notify_all();
     }
-    Inside(const Inside&) = delete;
     Inside& operator=(const Inside&) = delete;
 
    private:

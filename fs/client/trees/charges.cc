@@ -14,7 +14,7 @@ using Charge = Escrow::Charge;
 Task<void> sync_if_uncommitted(Inode* inode) {
   if (!inode || !inode->writer() || !inode->writer()->uncommitted()) co_return;
   Using use(*inode);
-  (void)co_await inode->writer()->sync();  // open handles get the error; otherwise it is only logged
+  (void)co_await inode->writer()->sync();  // open handles learn of a loss; other errors are only logged
 }
 
 // These operations may pause the file's commits. A closed gate waits for commits, so they must not wait for the gate.
@@ -104,9 +104,11 @@ struct Charges::Growth {
 
 Task<Result<std::optional<Charge>>> Charges::prepare_local_change(const MetaOp& op, TimePoint deadline) {
   const bool may_wait = !pauses_commits(op);
-  for (;;) {
+  for (bool is_provided = false;;) {
     if (!may_wait && !gate_.is_open()) co_return std::optional<Charge>();
-    Result<void> done = co_await gate_.wait_open(deadline);
+    Result<void> done;
+    // New escrow is used even if the gate has been closed since, because its closer has not run yet.
+    if (!std::exchange(is_provided, false)) done = co_await gate_.wait_open(deadline);
     if (!done) co_return done.error();
     if (!escrow_.any_limits()) co_return std::optional(Charge{});
     Pricer pricer(*this);
@@ -116,7 +118,9 @@ Task<Result<std::optional<Charge>>> Charges::prepare_local_change(const MetaOp& 
     if (pricer.unknown) {
       done = co_await escrow_.ask_terms(pricer.unknown, deadline);
     } else {
-      done = co_await escrow_.provide(std::move(*charge), deadline);
+      const Result<ChangeGate::Inside> provided = co_await escrow_.provide(std::move(*charge), deadline);
+      is_provided = provided.has_value();
+      if (!provided) done = provided.error();
     }
     // The masters may have a better reason than the quota, such as a name that exists.
     if (done.failed_with(ErrorCode::kQuota) || master_.patience().is_over(deadline)) co_return std::optional<Charge>();
@@ -131,21 +135,24 @@ Task<Result<uint64_t>> Charges::change_content(Inode& inode, std::function<uint6
   const FileSystem::StillWanted paid = [&] {
     return (!wanted || wanted()) && (!escrow_.any_limits() || growth.take(*this, inode, end));
   };
-  for (;;) {
-    Result<void> done = co_await gate_.wait_open(deadline);
-    if (!done) co_return done.error();
-    {
-      const ChangeGate::Inside inside(gate_);
-      Result<uint64_t> result = co_await change(paid);
-      if (!growth.lacks_terms && !growth.lacks) co_return result;
+  for (std::optional<ChangeGate::Inside> inside;;) {
+    if (!inside) {
+      const Result<void> open = co_await gate_.wait_open(deadline);
+      if (!open) co_return open.error();
+      inside.emplace(gate_);
     }
+    Result<uint64_t> result = co_await change(paid);
+    if (!growth.lacks_terms && !growth.lacks) co_return result;
+    inside.reset();
     if (std::exchange(growth.lacks_terms, false)) {
-      done = co_await escrow_.ask_terms(inode.id(), deadline);
+      const Result<void> asked = co_await escrow_.ask_terms(inode.id(), deadline);
+      if (!asked) co_return asked.error();
       growth.has_terms = true;
     } else {
-      done = co_await escrow_.provide(*std::exchange(growth.lacks, std::nullopt), deadline);
+      const auto provided = co_await escrow_.provide(*std::exchange(growth.lacks, std::nullopt), deadline);
+      if (!provided) co_return provided.error();
+      inside.emplace(*provided);
     }
-    if (!done) co_return done.error();
   }
 }
 

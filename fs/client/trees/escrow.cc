@@ -111,11 +111,20 @@ void Escrow::take(const Charge& charge) {
   }
 }
 
-// Inside the gate, so that no grant is under way when the escrow is returned.
-Task<Result<void>> Escrow::ask_for(AccountId account, Amount amount, TimePoint deadline) {
-  Result<void> open = co_await gate_.wait_open(deadline);
-  if (!open) co_return open;
+// Inside the gate, so that no grant is under way when the escrow is returned. Otherwise two mounts could also make each
+// other return one account's escrow while they ask for the next, without end.
+Task<Result<ChangeGate::Inside>> Escrow::ask_for_all(Charge charge, TimePoint deadline) {
+  Result<void> done = co_await gate_.wait_open(deadline);
+  if (!done) co_return done.error();
   const ChangeGate::Inside inside(gate_);
+  for (const AccountId account : charge.accounts) {
+    done = co_await ask_for(account, charge.amount, deadline);
+    if (!done) co_return done.error();
+  }
+  co_return inside;
+}
+
+Task<Result<void>> Escrow::ask_for(AccountId account, Amount amount, TimePoint deadline) {
   const EscrowOp op{.account = account, .amount = lacking(account, amount)};
   if (op.amount == Amount{}) co_return Result<void>();
   const uint64_t drops = drops_;
@@ -128,25 +137,20 @@ Task<Result<void>> Escrow::ask_for(AccountId account, Amount amount, TimePoint d
   co_return Result<void>();
 }
 
-Task<Result<void>> Escrow::provide(Charge charge, TimePoint deadline) {
+Task<Result<ChangeGate::Inside>> Escrow::provide(Charge charge, TimePoint deadline) {
   Clock& clock = world_.clock();
   if (master_.patience().is_over(deadline))
     co_return Error(ErrorCode::kIo, "the masters did not grant a part of the quota in time");
-  for (AccountId account : charge.accounts) {
-    QuotaRetry retry;
-    for (Result<void> asked;;) {
-      if (charge.amount.bytes > kNoLimit.bytes) co_return Error(ErrorCode::kFileTooBig);
-      const NamedWait wait(world_.executor().causes(), clock);
-      asked = co_await ask_for(account, charge.amount, deadline);
-      wait.end(WaitKind::kQuota);
-      if (asked) break;
-      const std::optional<Duration> pause = retry.pause_after(asked.error());
-      if (!pause || master_.patience().is_over(deadline, *pause)) co_return asked;
-      (void)co_await never_.wait_until(clock, clock.now() + *pause);
-      wait.end(WaitKind::kQuota);
-    }
+  if (charge.amount.bytes > kNoLimit.bytes) co_return Error(ErrorCode::kFileTooBig);
+  for (QuotaRetry retry;;) {
+    const NamedWait wait(world_.executor().causes(), clock);
+    Result<ChangeGate::Inside> asked = co_await ask_for_all(charge, deadline);
+    wait.end(WaitKind::kQuota);
+    const std::optional<Duration> pause = asked ? std::nullopt : retry.pause_after(asked.error());
+    if (!pause || master_.patience().is_over(deadline, *pause)) co_return asked;
+    (void)co_await never_.wait_until(clock, clock.now() + *pause);
+    wait.end(WaitKind::kQuota);
   }
-  co_return Result<void>();
 }
 
 Task<void> Escrow::give_back(TimePoint deadline) {

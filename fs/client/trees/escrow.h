@@ -53,9 +53,9 @@ class Escrow {
                                   std::optional<uint32_t> gid) const;
   bool covers(const Charge& charge) const;
   void take(const Charge& charge);  // it must be covered
-  // Gets more escrow where it is too little. Others may take it before the caller does. kQuota if a limit is reached.
-  // The caller must not be inside the gate.
-  Task<Result<void>> provide(Charge charge, TimePoint deadline);
+  // Gets more escrow where it is too little. It is not returned to the masters while the result exists, but other calls
+  // may take it first. kQuota if a limit is reached. The caller must not be inside the gate.
+  Task<Result<ChangeGate::Inside>> provide(Charge charge, TimePoint deadline);
   // Returns all of it. The gate must be closed, and the masters must know everything that has used escrow.
   Task<void> give_back(TimePoint deadline);
 
@@ -67,6 +67,7 @@ class Escrow {
   };
   const TermsReply* terms_of(const Attributes& inode, bool fresh) const;
   Amount lacking(AccountId account, Amount amount) const;
+  Task<Result<ChangeGate::Inside>> ask_for_all(Charge charge, TimePoint deadline);
   Task<Result<void>> ask_for(AccountId account, Amount amount, TimePoint deadline);
   void remember(InodeId inode, Terms terms);
 
