@@ -13,11 +13,13 @@ namespace cairn {
 // The destructor makes it safe to destroy a waiting coroutine: it leaves the queue, or returns units that were granted
 // but not taken yet.
 struct Semaphore::Waiter {
-  Waiter(Semaphore& semaphore_in, uint64_t units_in)
-      : semaphore(semaphore_in),
-        units(units_in),
-        promise(semaphore_in.executor_),
-        place(semaphore_in.waiters_.insert(semaphore_in.waiters_.end(), this)) {}
+  Waiter(Semaphore& semaphore_in, uint64_t units_in, TimePoint since_in = kNever)
+      : semaphore(semaphore_in), units(units_in), since(since_in), promise(semaphore_in.executor_) {
+    std::list<Waiter*>& all = semaphore.waiters_;
+    const auto goes_before = [this](const Waiter* other) { return other->since <= since; };
+    place = all.insert(std::find_if(all.rbegin(), all.rend(), goes_before).base(), this);
+    if (place == all.begin()) semaphore.wake();  // it may need fewer units than the one that it has passed
+  }
   Waiter(const Waiter&) = delete;
   Waiter& operator=(const Waiter&) = delete;
   ~Waiter() {
@@ -36,6 +38,7 @@ struct Semaphore::Waiter {
 
   Semaphore& semaphore;
   uint64_t units;
+  TimePoint since;
   Promise<void> promise;
   std::list<Waiter*>::iterator place;
   bool granted = false;
@@ -57,11 +60,12 @@ Task<Semaphore::Permit> Semaphore::acquire(uint64_t units) {
   co_return waiter.take();
 }
 
-Task<Result<Semaphore::Permit>> Semaphore::acquire_until(uint64_t units, Clock& clock, TimePoint deadline) {
+Task<Result<Semaphore::Permit>> Semaphore::acquire_until(uint64_t units, Clock& clock, TimePoint deadline,
+                                                         TimePoint since) {
   units = std::min(units, total_);
   Permit at_once;
   if (try_acquire(units, at_once)) co_return at_once;
-  Waiter waiter(*this, units);
+  Waiter waiter(*this, units, since);
   ScopedTimer timer(clock, deadline, [&waiter] { waiter.promise.set(Error(ErrorCode::kTimeout)); });
   Result<void> granted = co_await waiter.promise.future();
   if (!granted) co_return granted.error();  // ~Waiter returns units that were granted too late

@@ -28,8 +28,8 @@ class Semaphore {
   // returned when the Permit is destroyed.
   class Permit;
   Task<Permit> acquire(uint64_t units);
-  // kTimeout if they are not free at the deadline.
-  Task<Result<Permit>> acquire_until(uint64_t units, Clock& clock, TimePoint deadline);
+  // kTimeout if they are not free at the deadline. A waiter goes before those whose `since` is later.
+  Task<Result<Permit>> acquire_until(uint64_t units, Clock& clock, TimePoint deadline, TimePoint since = kNever);
   bool try_acquire(uint64_t units, Permit& out);
   uint64_t free() const { return free_; }
   uint64_t waiting() const { return waiters_.size(); }

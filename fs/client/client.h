@@ -217,6 +217,7 @@ class Client final : public FileSystem {
   bool is_hard() const override { return master.patience().is_hard(); }
   void soften() override { master.soften(); }
   bool waits_for_servers() const override { return master.patience().waits_for_servers(); }
+  bool awaits_handover(InodeId inode) const override { return leases.awaits_handover(inode); }
   bool masters_are_away() const override { return master.masters_are_away(); }
   bool is_cut_off() const override { return is_taking_over_ || master.is_cut_off(); }
   Task<bool> wait_for_masters(RequestId request) override;

@@ -230,6 +230,9 @@ class FileSystem {
   virtual void soften() {}
   // Whether an attempt has just failed for lack of masters or chunkservers, and is repeated.
   virtual bool waits_for_servers() const { return false; }
+  // Whether this mount asks for the inode's exclusive lease, or writes back to return it. Either can take minutes
+  // although nothing has failed. Inode 0: any.
+  virtual bool awaits_handover(InodeId) const { return false; }
   // Whether no leader has answered for some seconds.
   virtual bool masters_are_away() const { return false; }
   // Whether no operation can succeed before the masters return, not even from the cache.

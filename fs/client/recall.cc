@@ -93,7 +93,7 @@ Task<void> RecallHandler::handle(Recall recall) {
     // Release READ requests that the previous recall has held: the kernel has locked their pages, and could not drop
     // them for this recall.
     if (std::exchange(inode.file->hold_reads, false)) parts_.leases.tell_news();
-    if (inode.writer() && goes) co_await inode.writer()->finish_batch();
+    if (inode.writer() && (goes || lowers)) co_await inode.writer()->finish_batch();
     if (inode.writer()) co_await inode.writer()->give_up_lease(goes);
     if (goes) inode.file->pages_given = false;  // set again by the next read
   }
@@ -102,6 +102,7 @@ Task<void> RecallHandler::handle(Recall recall) {
     if (goes) co_await write_stored(inode);
     co_await report_commits(inode.id());
   } while (goes && has_unwritten(inode));
+  if (inode.writer()) inode.writer()->handed_over();
   if (!goes) co_return;
   forget_known(recall);  // again: commits have updated the cache meanwhile
   if (inode.writer()) parts_.leases.released(inode, inode.writer()->release_chunks());

@@ -88,6 +88,12 @@ class MasterCore {
   auto read(F ask) -> Task<std::invoke_result_t<F&, Machine&, ReadMode>> {
     Result<void> current = co_await log_.read_barrier();
     if (!current) co_return current.error();
+    auto answer = co_await read_applied(std::move(ask));
+    co_return answer;
+  }
+  // Likewise, but does not confirm that this master leads.
+  template <class F>
+  auto read_applied(F ask) -> Task<std::invoke_result_t<F&, Machine&, ReadMode>> {
     auto answer = ask(machine_, ReadMode::kMemoryOnly);
     if (!answer.failed_with(ErrorCode::kNotCached)) co_return answer;
     auto slow = co_await pools_.read->run(

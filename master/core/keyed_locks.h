@@ -55,8 +55,9 @@ class KeyedLocks {
     hold.permit_ = std::move(permit);
     co_return hold;
   }
-  // Locks all keys, in sorted order to prevent deadlocks. kTimeout if that takes until `deadline`.
-  Task<Result<Holds>> lock(std::vector<Key> keys, Clock& clock, TimePoint deadline) {
+  // Locks all keys, in sorted order to prevent deadlocks. kTimeout if that takes until `deadline`. For `since`, see
+  // Semaphore::acquire_until().
+  Task<Result<Holds>> lock(std::vector<Key> keys, Clock& clock, TimePoint deadline, TimePoint since = kNever) {
     std::ranges::sort(keys);
     keys.erase(std::ranges::unique(keys).begin(), keys.end());
     Holds holds;
@@ -64,13 +65,14 @@ class KeyedLocks {
     for (const Key& key : keys) {
       holds.push_back(Hold(this, locks_.try_emplace(key, executor_).first));
       Hold& hold = holds.back();
-      Result<Semaphore::Permit> permit = co_await hold.place_->second.mutex.acquire_until(1, clock, deadline);
+      Result<Semaphore::Permit> permit = co_await hold.place_->second.mutex.acquire_until(1, clock, deadline, since);
       if (!permit) co_return permit.error();
       hold.permit_ = std::move(*permit);
     }
     co_return Result<Holds>(std::move(holds));
   }
 
+  bool is_locked(const Key& key) const { return locks_.contains(key); }
   size_t size() const { return locks_.size(); }
 
  private:

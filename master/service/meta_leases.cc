@@ -134,6 +134,10 @@ Task<Result<Attributes>> MetaLeases::attributes_of(InodeId inode) {
   co_return attributes;
 }
 
+Task<Result<Attributes>> MetaLeases::applied_attributes(InodeId inode) {
+  return core_.read_applied([inode](Machine& machine, ReadMode mode) { return machine.get_attributes(inode, mode); });
+}
+
 Task<Result<void>> MetaLeases::check_end_known(InodeId inode, TimePoint deadline) {
   const uint64_t floor = core_.machine().cluster().version_floor;
   if (floor == 0 || leases_.exclusive_holder(inode)) co_return Result<void>();
@@ -170,6 +174,9 @@ Task<Result<bool>> MetaLeases::recover(InodeId inode, TimePoint deadline) {
 Task<Result<MetaLeases::Seen>> MetaLeases::written_attributes(SessionId session, InodeId inode, TimePoint deadline) {
   bool recovered = false;
   for (;;) {
+    // Not after the recall: the writer would have its lease back by then, and the reader would get none.
+    const Result<void> leads = co_await core_.log().read_barrier();
+    if (!leads) co_return leads.error();
     // Read these first: a session that reports its lease only afterwards is not asked to commit, and may have written.
     bool all_known = unreported_.knows(inode, InodeUse::kRead);
     bool directories_known = unreported_.knows(inode, InodeUse::kNames);
@@ -177,7 +184,7 @@ Task<Result<MetaLeases::Seen>> MetaLeases::written_attributes(SessionId session,
     Result<void> written = co_await recalls_.wait_written(inode, session, deadline);
     if (!written) co_return written.error();
     LeaseTable::Mark mark = leases_.mark();
-    Result<Attributes> attributes = co_await attributes_of(inode);
+    Result<Attributes> attributes = co_await applied_attributes(inode);
     if (!attributes) co_return attributes.error();
     if (all_known && is_behind(*attributes) && !recovered) {
       Result<bool> done = co_await recover(inode, deadline);
@@ -203,8 +210,8 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
   // If the session must still return its lease, it is asking for the next one.
   Result<void> answered = co_await recalls_.wait_own(session, inode, deadline);
   if (!answered) co_return answered.error();
-  ObjectLocks::Held held_objects;
-  Result<void> locked = co_await objects_.lock_inodes({inode}, held_objects, deadline);
+  ObjectLocks::Held held_objects{.session = session, .deadline = deadline};
+  Result<void> locked = co_await objects_.lock_inodes({inode}, held_objects);
   if (!locked) co_return locked.error();
   Result<void> able = sessions_.check(session);
   if (!able) co_return able.error();
@@ -225,10 +232,13 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
     Result<void> waited = co_await recalls_.wait_no_others(change.id(), inode, deadline);
     // A recovery changes the size without a recall, so it must end first. The holder may have died only now.
     if (waited && !turn) waited = co_await wait_recovered(inode, deadline);
+    // Otherwise the reply would wait for this after the grant.
+    if (waited) footprints_.add(session, inode, HoldKind::kExclusive);
+    if (waited) waited = co_await footprints_.wait_logged(session, deadline);
     if (!waited) co_return waited.error();
     answered = co_await recalls_.wait_own(session, inode, deadline);
     if (!answered) co_return answered.error();
-  } while (!leases_.no_others(change.id(), inode));
+  } while (!leases_.no_others(change.id(), inode) || !footprints_.is_logged(session));
   able = sessions_.check(session);
   if (!able) co_return able.error();
   Lease lease = leases_.make_exclusive(change.id(), session, inode);
@@ -239,6 +249,8 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
   co_return lease;
 }
 
+// Whatever takes time comes before the grant, so that the reply leaves before the next waiter's recall. The steps after
+// it wait only if a writer has just died, or the inode's record has left the cache.
 Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request, TimePoint deadline) {
   if (in_snapshot(request.inode)) co_return Error(ErrorCode::kReadOnly, "snapshots are read-only");
   const Result<Writers::Ticket> ticket = co_await writers_.enter(request.session, request.inode, deadline);
@@ -248,6 +260,7 @@ Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request,
   if (able && claims_.is_needed()) able = co_await claims_.check(request.session, request.inode);
   // acquire() would wait for this with the inode locked, and keep others from removing the file.
   if (able && !request.renew) able = co_await chunks_.wait_recovered(request.inode, deadline);
+  if (able) able = co_await core_.log().read_barrier();
   if (!able) co_return able.error();
   // `renew` asks only for what the session already has: the exclusive lease or, while everything is being recalled from
   // it, the page slot. (The session may not know whether it had an exclusive lease, because the recall can overtake
@@ -272,7 +285,7 @@ Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request,
   // After a writer has failed, its data must be made identical on all replicas before another session writes.
   Result<void> recovered = co_await chunks_.wait_recovered(request.inode, deadline);
   if (!recovered) co_return recovered.error();
-  Result<Attributes> attributes = co_await attributes_of(request.inode);
+  const Result<Attributes> attributes = co_await applied_attributes(request.inode);
   if (!attributes) {
     // The session still counts on a lease that it had before, and the file may return from the trash.
     if (!holds && leases_.lower(request.session, request.inode, false)) recalls_.lowered();

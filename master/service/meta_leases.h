@@ -57,6 +57,7 @@ class MetaLeases {
   Task<Result<Attributes>> attributes_of(InodeId inode);
 
  private:
+  Task<Result<Attributes>> applied_attributes(InodeId inode);  // call it after a read barrier
   Task<Result<void>> recover_left_end(InodeId inode);
   // Like wait_recovered(), for a reader. False if this is not possible now: all chunkservers that have the data may be
   // down.

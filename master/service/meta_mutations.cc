@@ -81,6 +81,7 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, CheckR
   std::vector<SessionId>* holders = holders_in(request.op);
   const bool keeps = holders && !std::exchange(*holders, {}).empty();
   Prepared prepared;
+  prepared.objects = {.session = session, .deadline = deadline};
   able = co_await prepare(request, what, prepared, deadline);
   if (able && what.about_trees) able = co_await trees_.prepare(request.op, prepared.pass, deadline);
   if (!able) co_return able.error();
@@ -228,24 +229,23 @@ Task<Result<std::vector<Touched>>> MetaMutations::find_and_lock(SessionId sessio
   std::vector<ObjectLocks::Name> names;
   for (const NameUse& name : what.names)
     names.emplace_back(name.directory, name.name);
-  Result<void> locked = co_await objects_.lock_names(std::move(names), prepared.objects, deadline);
+  Result<void> locked = co_await objects_.lock_names(std::move(names), prepared.objects);
   if (!locked) co_return locked.error();
   for (;;) {
     for (const NameUse& name : what.names) {
       Result<void> told = co_await leases_.wait_told(session, name.directory, deadline);
       if (!told) co_return told.error();
     }
-    Result<Affected> affected = co_await find_affected(session, what, prepared);
-    if (!affected) co_return affected.error();
+    const Affected affected = co_await find_affected(session, what, prepared);
     // Recalls depend on the leases, so the leader must know them before it locks an inode or begins the change.
-    if (const std::optional<Unknown> unknown = what.commits ? std::nullopt : find_unknown(*affected)) {
+    if (const std::optional<Unknown> unknown = what.commits ? std::nullopt : find_unknown(affected)) {
       locked = co_await kept_.unreported.wait_known(unknown->inode, unknown->use, deadline);
       if (!locked) co_return locked.error();
       continue;
     }
     std::vector<Touched> touched;
     std::vector<InodeId> inodes;
-    for (const ChangedInode& changed : affected->inodes) {
+    for (const ChangedInode& changed : affected.inodes) {
       if (!changed.recall) continue;
       // An operation with the lock may be waiting for this very change: others wait for the exclusive holder's lease,
       // and then for its changes (Recalls::wait_no_others()), or for a commit before the answer to a recall, such as
@@ -266,7 +266,7 @@ Task<Result<std::vector<Touched>>> MetaMutations::find_and_lock(SessionId sessio
     if (touched.empty()) co_return touched;
     locked = co_await lock_inodes(session, what, std::move(inodes), prepared, deadline);
     if (!locked) co_return locked.error();
-    prepared.losing = affected->losing;
+    prepared.losing = affected.losing;
     // If another session has got one of the directories exclusively, the names found there may be outdated.
     auto told = [&](const NameUse& name) { return leases_.is_told(session, name.directory); };
     if (std::ranges::all_of(what.names, told)) co_return touched;
@@ -290,20 +290,19 @@ Task<Result<void>> MetaMutations::lock_inodes(SessionId session, const Descripti
   }
 }
 
-Task<Result<Affected>> MetaMutations::find_affected(SessionId session, const Description& what, Prepared& prepared) {
+Task<Affected> MetaMutations::find_affected(SessionId session, const Description& what, Prepared& prepared) {
   std::vector<NamedInode> named(what.names.size());
   for (size_t i = 0; i < named.size(); ++i) {
     const NameUse& name = what.names[i];
     if (!name.before.changes()) continue;
-    Result<Attributes> entry = co_await objects_.find(name.directory, std::string(name.name));
-    if (!entry) co_return entry.error();
+    const Attributes entry = co_await objects_.find(name.directory, std::string(name.name));
     // Programs often try to remove directories that are not empty. These stay, so nothing is recalled. But an exclusive
     // holder may have emptied one.
-    const bool stays = !name.before.file && entry->size != 0 && leases_.is_told(session, entry->inode) &&
-                       kept_.unreported.knows(entry->inode, InodeUse::kChange);
+    const bool stays = !name.before.file && entry.size != 0 && leases_.is_told(session, entry.inode) &&
+                       kept_.unreported.knows(entry.inode, InodeUse::kChange);
     prepared.not_empty.reset();
-    if (stays) prepared.not_empty = kept_.recalls.begin(session, {{entry->inode, RecallKind::kContent}});
-    if (!stays) named[i] = {entry->inode, entry->type};
+    if (stays) prepared.not_empty = kept_.recalls.begin(session, {{entry.inode, RecallKind::kContent}});
+    if (!stays) named[i] = {entry.inode, entry.type};
   }
   co_return affected_by(what, named);
 }

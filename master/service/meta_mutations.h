@@ -69,7 +69,7 @@ class MetaMutations {
                                                    TimePoint deadline);
   Task<Result<void>> lock_inodes(SessionId session, const Description& what, std::vector<InodeId> inodes,
                                  Prepared& prepared, TimePoint deadline);
-  Task<Result<Affected>> find_affected(SessionId session, const Description& what, Prepared& prepared);
+  Task<Affected> find_affected(SessionId session, const Description& what, Prepared& prepared);
   void finish(SessionId session, const Description& what, ChangeId change, MutationReply& reply);
   Lease lease_of_directories(SessionId session, ChangeId change, const MutationReply& reply);
   TimePoint now() const { return core_.world().clock().now(); }

@@ -37,16 +37,14 @@ Task<Result<void>> MetaRepairs::repair_one(std::string command, TimePoint deadli
   std::vector<Touched> touched = touched_by(*repair);
   if (repair->inode && !repair->name.empty()) {
     // Mounts also know a name through the lease of its inode.
-    Result<Attributes> named = co_await objects_.find(repair->inode, repair->name);
-    if (!named) co_return named.error();
-    if (named->inode) touched.push_back({.inode = named->inode, .kind = RecallKind::kContent, .name = {}});
+    const Attributes named = co_await objects_.find(repair->inode, repair->name);
+    if (named.inode) touched.push_back({.inode = named.inode, .kind = RecallKind::kContent, .name = {}});
   }
   if (is_named_anew(*repair)) {
     const std::string name = "lost+found";
-    Result<Attributes> folder = co_await objects_.find(kRootInode, name);
-    if (!folder) co_return folder.error();
+    const Attributes folder = co_await objects_.find(kRootInode, name);
     touched.push_back({.inode = kRootInode, .kind = RecallKind::kName, .name = name});
-    if (folder->inode) touched.push_back({.inode = folder->inode, .kind = RecallKind::kContent, .name = {}});
+    if (folder.inode) touched.push_back({.inode = folder.inode, .kind = RecallKind::kContent, .name = {}});
   }
   std::vector<InodeId> inodes;
   std::vector<ObjectLocks::Name> names;
@@ -57,11 +55,11 @@ Task<Result<void>> MetaRepairs::repair_one(std::string command, TimePoint deadli
       inodes.push_back(object.inode);
     }
   }
-  ObjectLocks::Held held;
+  ObjectLocks::Held held{.session = {}, .deadline = deadline};
   Recalls::Change change;
   Result<void> locked = co_await unreported_.wait_empty(deadline);
-  if (locked) locked = co_await objects_.lock_names(std::move(names), held, deadline);
-  if (locked) locked = co_await objects_.lock_inodes(std::move(inodes), held, deadline);
+  if (locked) locked = co_await objects_.lock_names(std::move(names), held);
+  if (locked) locked = co_await objects_.lock_inodes(std::move(inodes), held);
   if (!locked) co_return locked;
   if (!touched.empty()) {
     change = recalls_.begin(SessionId(), std::move(touched));

@@ -112,6 +112,7 @@ Result<EmptyReply> Recalls::answer(const AnswerRecallsRequest& request) {
   const TimePoint oldest = told->asked.empty() ? now : told->asked.begin()->second;
   const Causes::Scope cause(core_.world().executor().causes(), recall_ended(told->name, oldest));
   const std::set<InodeId> slots = page_slots_of(request.session);
+  lowered_.notify_all();  // first, so that waiting readers go on before the next writer gets the lease
   for (const RecallAnswer& answer : request.answers) {
     LeaseTable::Answered answered = table_.answered(request.session, answer);
     if (!answered.known) continue;
@@ -127,7 +128,6 @@ Result<EmptyReply> Recalls::answer(const AnswerRecallsRequest& request) {
   for (const InodeId inode : slots) {
     if (!table_.asked_for_all(request.session, inode)) page_slots_.erase(inode);
   }
-  lowered_.notify_all();
   if (told->asked.empty()) unanswered_.erase(request.session);
   return EmptyReply{};
 }
@@ -372,10 +372,10 @@ void Recalls::session_ended(SessionId session, bool by_itself) {
 
 void Recalls::end_leases(SessionId session, Causes::Name name) {
   const Causes::Scope cause(core_.world().executor().causes(), recall_ended(std::move(name), TimePoint()));
+  lowered_.notify_all();  // first, as in answer()
   for (ChangeId change : table_.end_session(session))
     complete(change);
   hooks_.leases_ended(session);
-  lowered_.notify_all();
 }
 
 // ---------------------------------------------------------------- lapses

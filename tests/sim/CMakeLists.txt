@@ -31,6 +31,7 @@ cairn_library(random_workload
     lock_history.cc
     loss_witness.cc
     lost_names.cc
+    progress_check.cc
     server_image.cc
     submount_user.cc
     tree_model.cc
@@ -111,6 +112,7 @@ cairn_test(sim_test
     sleep_test.cc
     slow_link_test.cc
     snapshot_scope_test.cc
+    starvation_test.cc
     terms_test.cc
     times_test.cc
     trees_test.cc

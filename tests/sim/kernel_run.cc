@@ -175,6 +175,11 @@ void KernelRun::watch_footprints() {
   if (const std::string failure = footprints_.check(); !failure.empty()) fail(failure);
 }
 
+void KernelRun::watch_progress() {
+  const bool is_calm = now() > std::max(calm_at_, connections_cut_at_) + kReconnect;
+  if (const std::string failure = progress_.check(is_calm); !failure.empty()) fail(failure);
+}
+
 void KernelRun::watch() {
   for (size_t mount = 0; mount < mounted_.size(); ++mount) {
     const Mounted& mounted = mounted_[mount];
@@ -211,6 +216,7 @@ bool KernelRun::run_for(Duration duration) {
     if (!later_.empty()) until = std::min(until, std::max(later_.begin()->first, now()));
     auto stop = [this] {
       if (options_.elections) watch_footprints();
+      watch_progress();
       return failed() || std::ranges::any_of(mounted_, [this](const Mounted& mounted) {
                auto mount = static_cast<size_t>(&mounted - mounted_.data());
                return mounted.stopped && !cluster_.mount_node(mount).paused() && kernel(mount) &&
@@ -556,10 +562,12 @@ void KernelRun::next_fault() {
     case kPartition:
       return cut_mount(mount, vary_lapse(duration));
     case kReset:
+      connections_cut_at_ = now();
       return cluster_.simulator().reset_connections(cluster_.mount_node(mount), cluster_.master(master));
     case kPause:
       return stop_mount(mount, vary_lapse(duration));
     default:
+      connections_cut_at_ = now();
       master_changes();
       if (masters.size() > 1) cluster_.administrator().spawn(cluster_.transfer_leadership(MasterId{}));
   }

@@ -24,6 +24,7 @@
 #include "tests/sim/kernel_history.h"
 #include "tests/sim/lock_history.h"
 #include "tests/sim/loss_witness.h"
+#include "tests/sim/progress_check.h"
 #include "tests/sim/random_workload.h"
 #include "tests/support/sim_kernel_mount.h"
 
@@ -108,6 +109,7 @@ class KernelRun {
   void next_fault();
   void next_election();
   void watch_footprints();
+  void watch_progress();
   std::optional<Duration> fate(size_t mount);
   void crash_mount(size_t mount);
   Duration silence_mount(size_t mount, Duration duration);
@@ -227,6 +229,7 @@ class KernelRun {
   bool has_list_ = false;  // a process that dies would take the request for the list along
   SimCluster cluster_;
   FootprintCheck footprints_;
+  ProgressCheck progress_{cluster_};
   std::optional<ColdUser> cold_;
   std::vector<Slot> slots_;
   std::map<uint64_t, FileHistoryPtr> files_;
@@ -270,6 +273,7 @@ class KernelRun {
   std::multimap<TimePoint, std::function<void()>> later_;
   Duration long_silence_{};  // zero: there was none
   TimePoint calm_at_{};
+  TimePoint connections_cut_at_{};  // by a reset, or by a transfer of the leadership
   DeadSessions dead_sessions_;
   Duration quiet_time_{};
   uint64_t outages_ = 0;

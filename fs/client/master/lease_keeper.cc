@@ -131,10 +131,20 @@ bool LeaseKeeper::granted(InodeId id, const Lease& lease) {
 }
 
 bool LeaseKeeper::granted_exclusive(InodeId inode, const Lease& lease, bool locks_too) {
-  bool held = accept(inode, lease, true);
-  if (held) inodes_.find(inode)->lease.writes = true;
-  if (held && locks_too) decide_locks(inode, tenure(inode));
-  return held;
+  const uint64_t tenure = hold_exclusive(inode, lease);
+  allow_writes(inode, tenure, locks_too);
+  return tenure != 0;
+}
+
+uint64_t LeaseKeeper::hold_exclusive(InodeId inode, const Lease& lease) {
+  return accept(inode, lease, true) ? inodes_.find(inode)->lease.tenure : 0;
+}
+
+void LeaseKeeper::allow_writes(InodeId id, uint64_t tenure, bool locks_too) {
+  Inode* inode = inodes_.find(id);
+  if (tenure == 0 || !inode || inode->lease.tenure != tenure) return;
+  inode->lease.writes = true;
+  if (locks_too) decide_locks(id, tenure);
 }
 
 void LeaseKeeper::restore(Inode& inode, const KeptInode& kept) {

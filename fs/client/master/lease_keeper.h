@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include <boost/intrusive/list.hpp>
@@ -80,6 +81,15 @@ class LeaseKeeper {
   // Identifies this period of holding the exclusive lease. 0: it is not held.
   uint64_t tenure(const Inode& inode) const { return exclusive(inode) ? inode.lease.tenure : 0; }
 
+  // Exists while this mount asks for an exclusive lease or a page slot, or writes back to return a lease.
+  struct EndHandover {
+    std::multiset<InodeId>::iterator place;
+    void operator()(std::multiset<InodeId>* all) const { all->erase(place); }
+  };
+  using Handover = std::unique_ptr<std::multiset<InodeId>, EndHandover>;
+  [[nodiscard]] Handover begin_handover(InodeId inode) { return {&handovers_, EndHandover{handovers_.insert(inode)}}; }
+  bool awaits_handover(InodeId inode) const { return inode ? handovers_.contains(inode) : !handovers_.empty(); }
+
   // Waits until a recall or a lease of any inode has changed. kTimeout at the deadline.
   Task<Result<void>> wait_news(TimePoint deadline) { return news_.wait_until(master_.patience(), deadline); }
   void tell_news() { news_.notify_all(); }
@@ -92,6 +102,9 @@ class LeaseKeeper {
   bool granted(InodeId inode, const Lease& lease);
   // `locks_too`: no other session has locks on the inode, so they are decided here (FileLocks).
   bool granted_exclusive(InodeId inode, const Lease& lease, bool locks_too = false);
+  // The same in two steps. The first returns the tenure, or 0. The second has no effect if that tenure has ended.
+  uint64_t hold_exclusive(InodeId inode, const Lease& lease);
+  void allow_writes(InodeId inode, uint64_t tenure, bool locks_too);
   void used(Inode& inode);  // marks the lease as recently used
 
   // ---- file locks under the exclusive lease (docs/decisions/008-locks.md)
@@ -170,6 +183,7 @@ class LeaseKeeper {
   bool stopping_ = false;
   bool reporting_ = false;  // between held() and told()
   uint64_t reports_ = 0;
+  std::multiset<InodeId> handovers_;
 
   Uses uses_;  // leases that are not being returned
   size_t count_ = 0;

@@ -1,6 +1,8 @@
 // ExclusiveLease manages the exclusive lease of one file for its writer. It requests the lease when something is
 // written, and keeps it until it is recalled, or lowered after a pause in writing (FileWriter::may_lower).
 //
+// Each grant is used: a recall first lets the calls pass that have waited for it (finish_batch()).
+//
 // Dirty pages of mappings are different. A recall can be answered only after the kernel has written them, so they are
 // written during the recall. This needs the page slot, which one mount has at a time. The holder of the exclusive
 // lease has it without asking, and other mounts ask the masters (docs/decisions/007-recalls.md).
@@ -43,16 +45,36 @@ class ExclusiveLease {
   // Whether this mount has the page slot: its lease is being recalled, but dirty pages may still be written.
   bool has_page_slot() const;
 
-  // The lease is being recalled because another session writes. If it was granted only a moment ago, and writes follow
-  // one another, this keeps it for a few more of them. Otherwise, two busy writers would spend their time passing it
-  // back and forth.
+  // The lease is being recalled. Waits for the calls that its grant has found Waiting. If it was first used only a
+  // moment ago, and writes follow one another, keeps it for a few more of them. Otherwise, two busy writers would spend
+  // their time passing it back and forth.
   Task<void> finish_batch();
+  // The recall is about to be answered. The longer that has taken, the longer is the next batch.
+  void handed_over();
+
+  // Marks a call that needs the lease, until it has the Sender's lock, too.
+  class Waiting {
+   public:
+    explicit Waiting(ExclusiveLease& lease) : lease_(lease), grants_(lease.grants_) { ++lease_.waiting_; }
+    ~Waiting();
+    Waiting(const Waiting&) = delete;
+    Waiting& operator=(const Waiting&) = delete;
+
+   private:
+    ExclusiveLease& lease_;
+    const uint64_t grants_;
+  };
+  bool is_awaited() const { return waiting_ > 0; }
+  uint64_t grants() const { return grants_; }  // so far, including void ones
 
   // Marks a write in progress.
   class Writing {
    public:
     explicit Writing(ExclusiveLease& lease) : lease_(lease) { ++lease_.writing_; }
-    ~Writing() { --lease_.writing_; }
+    ~Writing() {
+      --lease_.writing_;
+      lease_.written_at_ = lease_.now();
+    }
     Writing(const Writing&) = delete;
     Writing& operator=(const Writing&) = delete;
 
@@ -66,8 +88,11 @@ class ExclusiveLease {
   bool recall_is_over() const { return leases_.going(inode_) && over_ == leases_.newest_recall(inode_); }
   // `beside_recall`: also during a recall for which recall_is_over() is true.
   Task<Result<void>> take(TimePoint until, bool beside_recall);
+  Task<Result<void>> ask(TimePoint until);
+  Task<Result<WriteLeaseReply>> ask_masters(bool renew, TimePoint until);
   Task<void> ask_for_pages(TimePoint until);
   Task<Result<void>> ask_for_page_slot(TimePoint until);
+  TimePoint now() const { return shared_.world.clock().now(); }
 
   WriterShared& shared_;
   LeaseKeeper& leases_;
@@ -78,8 +103,14 @@ class ExclusiveLease {
   TaskGroup& tasks_;
   Mutex asking_mutex_;
   uint32_t writing_ = 0;   // number of Writing objects
-  TimePoint granted_{};    // when the exclusive lease was granted
-  bool batching_ = false;  // finish_batch() is running
+  uint32_t waiting_ = 0;   // number of Waiting objects
+  uint32_t owed_ = 0;      // those of them that are older than the last grant
+  uint64_t grants_ = 0;
+  TimePoint first_use_{};  // of the last grant
+  TimePoint written_at_{};
+  bool batching_ = false;                    // finish_batch() is running
+  std::optional<TimePoint> handover_began_;  // until handed_over()
+  Duration handover_{};                      // the time of the last one
 
   uint64_t slot_recall_ = 0;             // the recall during which pages may be written
   uint64_t over_ = 0;                    // the recall that no master waits for

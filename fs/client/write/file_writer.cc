@@ -93,6 +93,7 @@ Task<Result<Semaphore::Permit>> FileWriter::admit(Change change, RequestId reque
 }
 
 Task<Result<Semaphore::Permit>> FileWriter::lock_to_write(TimePoint until) {
+  const ExclusiveLease::Waiting waiting(lease_);
   for (;;) {
     Result<void> leased = co_await lease_.take(until);
     if (!leased) co_return leased.error();
@@ -109,6 +110,7 @@ Task<PieceChecksums> FileWriter::take_turn(std::optional<uint64_t> offset, Buffe
   if (data.size() < WriteThreads::kLargeBytes) co_return PieceChecksums();
   shared_.threads.map_ahead(shared_.master.memory());
   if (!offset) co_return PieceChecksums();
+  const ExclusiveLease::Writing writing(lease_);  // so that a batch goes on
   PieceChecksums checksums = co_await shared_.threads.checksums(inode_.id(), *offset, std::move(data));
   co_return checksums;
 }
@@ -211,17 +213,21 @@ void FileWriter::pages_ended(uint64_t offset, const Result<void>& result) {
               quoted(result.error().message()));
 }
 
-Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, TimePoint until) {
-  WriteErrors::Moment began = errors_.now();
-  Result<Semaphore::Permit> lock = Semaphore::Permit();
-  do {
-    lock = Semaphore::Permit();
+Task<Result<Semaphore::Permit>> FileWriter::lock_to_write_pages(TimePoint until) {
+  const WriteErrors::Moment began = errors_.now();
+  const ExclusiveLease::Waiting waiting(lease_);
+  for (;;) {
     Result<void> leased = co_await lease_.take_for_pages(until, began);
-    if (!leased) co_return leased;
-    lock = co_await sender_.lock(until);
-    if (!lock) co_return lock.error();
-    if (errors_.session_ended_since(began)) co_return errors_.last();
-  } while (!lease_.may_write_pages());
+    if (!leased) co_return leased.error();
+    Result<Semaphore::Permit> lock = co_await sender_.lock(until);
+    if (lock && errors_.session_ended_since(began)) co_return errors_.last();
+    if (!lock || lease_.may_write_pages()) co_return lock;
+  }
+}
+
+Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, TimePoint until) {
+  const Result<Semaphore::Permit> lock = co_await lock_to_write_pages(until);
+  if (!lock) co_return lock.error();
   pages_unseen_ = pages_unseen_ || !lease_.held();
   // The kernel writes pages up to the end of the file that it knows. Another mount may have truncated the file since.
   if (offset >= pending_.size()) co_return Result<void>();
@@ -478,6 +484,7 @@ std::optional<Payload> FileWriter::read_back(uint64_t offset, uint32_t size) con
 // ---------------------------------------------------------------- recalling and lowering the lease
 
 Task<void> FileWriter::give_up_lease(bool forget) {
+  const LeaseKeeper::Handover handover = shared_.leases.begin_handover(inode_.id());
   // Do not wait for a commit that has nothing left to make durable, or only changes times: at the master, it may be
   // waiting for the operation that waits for this recall.
   Result<void> synced;

@@ -123,8 +123,10 @@ class FileWriter {
   // ---- the lease
   // Takes the lease like a write does, for other decisions that need it.
   Task<Result<void>> take_lease() { return lease_.take(shared_.deadline()); }
-  // The lease is being recalled because another session writes (ExclusiveLease).
+  // See ExclusiveLease for these.
+  const ExclusiveLease& lease() const { return lease_; }
   Task<void> finish_batch() { return lease_.finish_batch(); }
+  void handed_over() { lease_.handed_over(); }
   // Call before answering a recall. Commits all written data, or drops it with an error for the handles. Does not
   // change the lease itself. Data that a program has synced, or that some replicas may have, is not dropped after a
   // timeout: the sync is repeated, if necessary until the session ends. Mapped pages that are written meanwhile need
@@ -198,6 +200,7 @@ class FileWriter {
  private:
   // Waits for the lease and for the Sender's lock, which every change of the content needs.
   Task<Result<Semaphore::Permit>> lock_to_write(TimePoint until);
+  Task<Result<Semaphore::Permit>> lock_to_write_pages(TimePoint until);  // the page slot is enough
   struct Room {  // for the memory of written data
     Semaphore::Permit until_durable;
     Semaphore::Permit until_committed;  // empty if the StateMemory is disabled

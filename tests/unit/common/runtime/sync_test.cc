@@ -44,6 +44,23 @@ TEST_F(SyncTest, MutexAdmitsOneAtATimeInOrder) {
   EXPECT_EQ(mutex.free(), 1u);
 }
 
+Task<void> lock_since(Mutex* mutex, Clock* clock, TimePoint since, Log* log, std::string name) {
+  const Result<Semaphore::Permit> permit = co_await mutex->acquire_until(1, *clock, clock->now() + 1s, since);
+  if (permit) log->push_back(std::move(name));
+}
+
+TEST_F(SyncTest, AWaiterGoesBeforeThoseThatHaveWaitedForLess) {
+  Mutex mutex(loop);
+  TaskGroup group(loop, loop);
+  group.spawn(use(&mutex, 1, &group, 10ms, &log, "a"));
+  group.spawn(lock_since(&mutex, &loop, kNever, &log, "last"));
+  group.spawn(lock_since(&mutex, &loop, loop.now(), &log, "second"));
+  group.spawn(lock_since(&mutex, &loop, loop.now(), &log, "third"));
+  group.spawn(lock_since(&mutex, &loop, loop.now() - 1ms, &log, "first"));
+  loop.advance(40ms);
+  EXPECT_EQ(log, (Log{"+a", "-a", "first", "second", "third", "last"}));
+}
+
 TEST_F(SyncTest, SmallRequestDoesNotOvertakeALargeOne) {
   Semaphore semaphore(loop, 10);
   TaskGroup group(loop, loop);

@@ -80,15 +80,41 @@ TEST_F(ExclusiveLeaseTest, ABusyWriterKeepsANewLeaseForAFewMilliseconds) {
   EXPECT_TRUE(take());
   const TimePoint began = cluster_.simulator.now();
   begin_recall();
+  const ExclusiveLease::Writing writing(lease_);
   auto finished = FileCluster::begin(parts_.tasks, finish_batch(&lease_));
   while (!*finished && cluster_.simulator.now() < began + 1s) {
     EXPECT_TRUE(lease_.may_write());
-    parts_.pending.written(0, 1, 1);
     cluster_.simulator.run_for(500us);
   }
   EXPECT_LE(cluster_.simulator.now() - began, 12ms);
   EXPECT_GE(cluster_.simulator.now() - began, 5ms);
   EXPECT_FALSE(lease_.may_write());
+}
+
+// A write with a chunk's old version would be refused for good.
+TEST_F(ExclusiveLeaseTest, ARecallWaitsUntilTheOpenChunksAreCheckedAndTheGrantIsUsed) {
+  ASSERT_TRUE(parts_.write(0, 10) && parts_.send_all());
+  parts_.pending.clean();
+  ++cluster_.script.version;
+  auto taken = FileCluster::begin(parts_.tasks, lease_.take(parts_.shared.deadline()));
+  ASSERT_TRUE(cluster_.simulator.run_until([&] { return parts_.shared.leases.exclusive(cluster_.inode()); }, 1s));
+  begin_recall();
+  auto finished = FileCluster::begin(parts_.tasks, finish_batch(&lease_));
+  ASSERT_TRUE(cluster_.simulator.run_until([&] { return lease_.may_write() || lease_.may_write_pages(); }, 1s));
+  EXPECT_TRUE(parts_.chunks.empty());
+  ASSERT_TRUE(cluster_.simulator.run_until([&] { return finished->has_value(); }, 1s));
+  EXPECT_TRUE(*taken && **taken);
+  EXPECT_EQ(lease_.grants(), 1u);
+}
+
+TEST_F(ExclusiveLeaseTest, ARecallWaitsForAStuckCallOnlyForAPartOfTheSessionsTime) {
+  const ExclusiveLease::Waiting stuck(lease_);
+  EXPECT_TRUE(take());
+  const TimePoint began = cluster_.simulator.now();
+  begin_recall();
+  EXPECT_TRUE(parts_.run(finish_batch(&lease_)));
+  EXPECT_GT(cluster_.simulator.now() - began, 1s);
+  EXPECT_LT(cluster_.simulator.now() - began, 3s);
 }
 
 TEST_F(ExclusiveLeaseTest, AnIdleWriterGivesItUpAtOnce) {
