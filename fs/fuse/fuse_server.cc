@@ -79,7 +79,12 @@ FuseServer::FuseServer(World& world, FileSystem& file_system, const Options& opt
       inodes_(world.clock(), options.conflict_time, options.root, options.pages),
       notifier_(world, channel_, inodes_, std::move(give_up),
                 {.give_up_after = kStepsMax * options.request_timeout + kGiveUpSlack,
-                 .waits_for_servers = [&file_system] { return file_system.waits_for_servers(); }}),
+                 .waits_for_servers = [&file_system] { return file_system.waits_for_servers(); },
+                 .awaits_handover = [&file_system](InodeId inode) { return file_system.awaits_handover(inode); },
+                 .tell_blocked =
+                     [this](bool is_blocked) {
+                       if (requests_) requests_->gate().force_open(is_blocked);
+                     }}),
       requests_(std::make_unique<Requests>(world, file_system, channel_, inodes_, directories_, notifier_,
                                            *read_answers_, options.inodes_max, options.listing_entries_max,
                                            options.request_timeout, options.root_path)) {

@@ -15,6 +15,12 @@
 
 namespace cairn {
 
+namespace {
+// Each notification that blocks behind a request has a thread, which starts when it is needed. The limit is above the
+// number of requests (RequestGate).
+constexpr size_t kNotifyingThreadsMax = 32'768;
+}  // namespace
+
 bool has_answer(uint32_t opcode) {
   return opcode != FUSE_FORGET && opcode != FUSE_BATCH_FORGET && opcode != FUSE_INTERRUPT;
 }
@@ -38,7 +44,7 @@ DeviceFile::DeviceFile(World& world, int fd, LoopWatch& watch)
       clock_(world.clock()),
       fd_(fd),
       watch_(watch),
-      pool_(world.make_pool("fuse-notify", kNotificationsAtOnce)) {}
+      pool_(world.make_pool("fuse-notify", kNotifyingThreadsMax)) {}
 
 Result<void> DeviceFile::prepare() {
   int flags = ::fcntl(fd_, F_GETFL);

@@ -20,9 +20,6 @@ struct iovec;
 
 namespace cairn {
 
-// How many notifications may block at the same time. Further ones wait for a free thread.
-inline constexpr size_t kNotificationsAtOnce = 32;
-
 // False for FORGET and INTERRUPT.
 bool has_answer(uint32_t opcode);
 

@@ -144,13 +144,19 @@ class RequestGate {
  public:
   // The kernel itself limits its requests to some thousands. A coroutine takes about 2 KiB.
   static constexpr uint64_t kRequestsMax = 8192;
-  // Limits WRITEs that wait for space in the file system's buffer. Each file has at most one under way.
+  // Limits WRITEs that wait for space in the file system's buffer. Only O_DIRECT gives a file several.
   static constexpr uint64_t kBytesMax = 128 * kMiB;
   // Further memory for WRITEs that wait for a rate limit, or have done so. A freeze releases all of them together.
   static constexpr uint64_t kLimitedBytesMax = 256 * kMiB;
 
   bool full() const {
-    return requests() >= kRequestsMax || bytes_ >= kBytesMax + std::min(limited_bytes_, kLimitedBytesMax);
+    const bool has_memory = is_forced_ || bytes_ < kBytesMax + std::min(limited_bytes_, kLimitedBytesMax);
+    return requests() >= kRequestsMax || !has_memory;
+  }
+  // Lifts the limit of memory. The WRITEs may wait for a recall, and that for a request which the kernel still has.
+  void force_open(bool is_forced) {
+    is_forced_ = is_forced;
+    report_if_open();
   }
   uint64_t requests() const { return replies_.size(); }
   void taken_over(TimePoint now) {
@@ -188,6 +194,7 @@ class RequestGate {
   void leave(Reply& reply);
   void report_if_open();
 
+  bool is_forced_ = false;
   uint64_t bytes_ = 0;
   uint64_t limited_bytes_ = 0;  // a part of `bytes_`
   boost::intrusive::list<Reply> replies_;

@@ -18,7 +18,7 @@ NameRecalls::NameRecalls(World& world, KernelNotifications& kernel, Notification
 // During one of this mount's own changes, the notification would wait for the directory's lock, and all other users of
 // the directory would wait behind it.
 bool NameRecalls::would_block(const KernelInode& directory) const {
-  return directory.changing() || directory.name_call() == NameCall::kLeftAlone || notifications_.many_left();
+  return directory.changing() || directory.name_call() == NameCall::kLeftAlone;
 }
 
 Task<void> NameRecalls::expire(InodeRef directory, std::string name, TimePoint at_most) {
@@ -94,7 +94,7 @@ Task<void> NameRecalls::drop_old_name(InodeRef moved) {
   const TimePoint end = clock_.now() + options.long_patience;
   while (directory->name_call() != NameCall::kNone && clock_.now() < end)
     (void)co_await calls_.wait_until(clock_, clock_.now() + options.patience);
-  if (directory->name_call() != NameCall::kNone || notifications_.many_left()) co_return;
+  if (directory->name_call() != NameCall::kNone) co_return;
   if (directory->names().inode_of(name) == moved->id()) (void)co_await try_name(directory, name, false);
 }
 

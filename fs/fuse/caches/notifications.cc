@@ -4,12 +4,13 @@
 #include <cerrno>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/log.h"
 
 namespace cairn {
 
 namespace {
-constexpr Duration kWatchPeriod = std::chrono::seconds(2);
+constexpr Duration kWatchPeriod = std::chrono::seconds(1);
 }
 
 class Notifications::Call {
@@ -17,9 +18,12 @@ class Notifications::Call {
   explicit Call(Executor& executor) : moved(executor) {}
   uint64_t id = 0;
   InodeId inode;
+  bool is_name = false;
   TimePoint since{};
+  TimePoint handover_at{};  // the last one that it may have waited for
   bool logged = false;
-  bool left = false;  // nothing waits for it
+  bool left = false;                   // nothing waits for it
+  Semaphore::Permit* place = nullptr;  // in the frame of run(), while the kernel has the call
   std::function<void()> when_returned;
   // Shared with the code that makes the kernel's call, perhaps on another thread.
   std::shared_ptr<std::atomic<bool>> begun = std::make_shared<std::atomic<bool>>(false);
@@ -37,6 +41,7 @@ Notifications::Notifications(World& world, KernelNotifications& kernel, std::fun
       left_alone_(world.metrics().counter(
           "cairn_fuse_notifications_left_total",
           "notifications delayed by this mount's own requests, which the recall did not wait for")),
+      places_(world.executor(), kNotificationsAtOnce),
       tasks_(world.executor(), world.clock()) {
   tasks_.spawn(watch());
 }
@@ -49,6 +54,7 @@ Notifications::CallPtr Notifications::send(Notification what) {
   }
   call->id = next_++;
   call->inode = what.inode;
+  call->is_name = what.kind == Notification::Kind::kEntry;
   call->since = world_.clock().now();
   running_.emplace(call->id, call);
   sent_.add();
@@ -57,9 +63,10 @@ Notifications::CallPtr Notifications::send(Notification what) {
 }
 
 Task<void> Notifications::run(CallPtr call, Notification what) {
+  Semaphore::Permit place = co_await places_.acquire(1);
+  call->place = &place;
   int answer = co_await kernel_.notify(std::move(what), call->begun);
   running_.erase(call->id);
-  if (call->left) --left_;
   call->answer = answer;
   if (call->when_returned) std::exchange(call->when_returned, nullptr)();
   call->moved.notify_all();
@@ -89,7 +96,8 @@ void Notifications::leave(const CallPtr& call, std::function<void()> returned) {
   if (call->answer) return;  // it has returned while the caller waited for another one
   call->left = true;
   call->when_returned = std::move(returned);
-  ++left_;
+  CHECK(begun(call));
+  *call->place = {};
   left_alone_.add();
 }
 
@@ -108,6 +116,10 @@ Task<void> Notifications::watch() {
     if (!slept) co_return;
     TimePoint now = world_.clock().now();
     if (options_.waits_for_servers && options_.waits_for_servers()) excused_at = now;
+    const auto holds_up = [&](const auto& entry) {
+      return !entry.second->left && now >= std::max(entry.second->since, excused_at) + options_.long_patience;
+    };
+    if (options_.tell_blocked) options_.tell_blocked(std::ranges::any_of(running_, holds_up));
     for (auto& [id, call] : running_) {
       Duration blocked = now - call->since;
       if (blocked >= options_.log_after && !call->logged) {
@@ -115,7 +127,10 @@ Task<void> Notifications::watch() {
         log_warning("fuse.notification_blocked", "inode={} seconds={}", call->inode,
                     std::chrono::duration_cast<std::chrono::seconds>(blocked).count());
       }
-      if (now < std::max(call->since, excused_at) + options_.give_up_after || gave_up_) continue;
+      // A CREATE that opens an existing file waits for that file's lease with the directory locked.
+      if (options_.awaits_handover && options_.awaits_handover(call->is_name ? InodeId() : call->inode))
+        call->handover_at = now;
+      if (now < std::max({call->since, excused_at, call->handover_at}) + options_.give_up_after || gave_up_) continue;
       gave_up_ = true;
       log_error("fuse.notification_stuck", "inode={} action=abort", call->inode);
       give_up_();

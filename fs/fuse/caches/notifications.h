@@ -22,6 +22,10 @@
 
 namespace cairn {
 
+// So many notifications run at the same time, and further ones wait. Those that were left alone do not count: they may
+// block until another mount's recall is answered, which needs further notifications.
+inline constexpr size_t kNotificationsAtOnce = 32;
+
 struct Notification {
   enum class Kind { kAttributes, kPages, kEntry, kInodes, kSize };
   Kind kind = Kind::kAttributes;
@@ -49,6 +53,10 @@ struct NotifierOptions {
   Duration give_up_after = std::chrono::minutes(6);
   // While this is true, a request may take any time, and that limit begins again.
   std::function<bool()> waits_for_servers = {};
+  // Likewise for the notifications of one file. See FileSystem::awaits_handover().
+  std::function<bool(InodeId)> awaits_handover = {};
+  // Is told regularly whether a caller waits for a notification that blocks, although the servers answer.
+  std::function<void(bool)> tell_blocked = {};
   // How long the kernel gets before the mount checks which request the notification may be waiting for.
   Duration patience = std::chrono::milliseconds(10);
   // The same if no request of this mount is known that the kernel could be waiting for.
@@ -71,10 +79,8 @@ class Notifications {
   Task<int> answer(CallPtr call);
   // The kernel's call has started; before that, the notification waits for a free thread.
   static bool begun(const CallPtr& call);
-  // Stops waiting for the notification. `returned` is called when it returns.
+  // Stops waiting for a notification that has begun. `returned` is called when it returns.
   void leave(const CallPtr& call, std::function<void()> returned = {});
-  // So many notifications were left alone that others might find no free thread.
-  bool many_left() const { return left_ >= kNotificationsAtOnce / 2; }
   // The inodes whose notifications take so long that they probably wait for a request.
   std::vector<InodeId> blocked_inodes() const;
 
@@ -92,9 +98,9 @@ class Notifications {
   const NotifierOptions options_;
   Counter& sent_;
   Counter& left_alone_;
+  Semaphore places_;  // kNotificationsAtOnce
   std::map<uint64_t, CallPtr> running_;
   uint64_t next_ = 1;
-  size_t left_ = 0;  // those in running_ that nothing waits for
   bool gave_up_ = false;
   TaskGroup tasks_;
 };

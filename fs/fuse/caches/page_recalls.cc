@@ -31,8 +31,15 @@ Task<void> PageRecalls::read_may_begin(InodeRef inode, ByteRange range) {
 
 Task<void> PageRecalls::drop_range(InodeRef inode, ByteRange range) {
   Notifications::CallPtr call = notifications_.send(pages_of(*inode, range));
-  std::optional<int> answer = co_await notifications_.answer_within(call, notifications_.options().long_patience);
-  if (!answer) notifications_.leave(call);
+  // A READ ends without this call. Until then, the pages after it are outdated.
+  for (bool is_read = true; is_read;) {
+    is_read = inode->traffic().is_read(range);
+    const std::optional<int> answer =
+        co_await notifications_.answer_within(call, notifications_.options().long_patience);
+    if (answer) co_return;
+    is_read = is_read || inode->traffic().is_read(range);
+  }
+  notifications_.leave(call);
 }
 
 Task<bool> PageRecalls::drop_all(InodeRef inode) {
@@ -76,7 +83,6 @@ Task<bool> PageRecalls::pass_over(InodeRef inode, std::vector<ByteRange> ranges)
   struct Part {
     ByteRange range;
     uint64_t folio = 0;  // number of a folio that a WRITE may hold in part; 0: none
-    bool last = false;   // the page that the WRITE fills in part, which is the last of its folio
   };
   std::deque<Part> left;
   uint64_t folios = 0;
@@ -90,7 +96,7 @@ Task<bool> PageRecalls::pass_over(InodeRef inode, std::vector<ByteRange> ranges)
     for (const ByteRange& page : pages) {
       ++folios;
       for (const ByteRange& part : kernel.folio_parts(page)) {
-        if (part.overlaps(range)) left.push_back({.range = part, .folio = folios, .last = part == page});
+        if (part.overlaps(range)) left.push_back({.range = part, .folio = folios});
       }
     }
   };
@@ -99,10 +105,6 @@ Task<bool> PageRecalls::pass_over(InodeRef inode, std::vector<ByteRange> ranges)
   while (!left.empty()) {
     Part part = left.front();
     left.pop_front();
-    if (part.last && notifications_.many_left()) {
-      notifications_.tasks().spawn(drop_when_answered(inode, part.range));
-      continue;
-    }
     Notifications::CallPtr call = notifications_.send(pages_of(*inode, part.range));
     bool apart = false;  // the WRITE does not hold this part
     for (;;) {
@@ -142,15 +144,6 @@ Task<bool> PageRecalls::pass_over(InodeRef inode, std::vector<ByteRange> ranges)
     }
   }
   co_return known;
-}
-
-// Waits without occupying a notification thread.
-Task<void> PageRecalls::drop_when_answered(InodeRef inode, ByteRange page) {
-  while (!inode->traffic().partial_pages(page, kNever).empty()) {
-    Result<void> slept = co_await notifications_.tasks().sleep_for(notifications_.options().patience);
-    if (!slept) co_return;
-  }
-  (void)co_await notifications_.answer(notifications_.send(pages_of(*inode, page)));
 }
 
 }  // namespace cairn

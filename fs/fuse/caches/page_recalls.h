@@ -28,7 +28,6 @@ class PageRecalls {
 
  private:
   Task<bool> pass_over(InodeRef inode, std::vector<ByteRange> ranges);
-  Task<void> drop_when_answered(InodeRef inode, ByteRange page);
 
   const Clock& clock_;
   Notifications& notifications_;

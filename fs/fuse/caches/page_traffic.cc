@@ -137,8 +137,11 @@ bool PageTraffic::read_or_written_back(ByteRange range) const {
     const ByteRange last = kernel_.folio_around(kernel_.page_of(write.range_.end - 1));
     return write.way_ == WriteWay::kMapped && range.overlaps({first.begin, last.end});
   };
-  return std::ranges::any_of(writes_, holds) ||
-         std::ranges::any_of(reads_, [range](const Read& read) { return read.range_.overlaps(range); });
+  return std::ranges::any_of(writes_, holds) || is_read(range);
+}
+
+bool PageTraffic::is_read(ByteRange range) const {
+  return std::ranges::any_of(reads_, [range](const Read& read) { return read.range_.overlaps(range); });
 }
 
 // ---------------------------------------------------------------- passes

@@ -90,6 +90,7 @@ class PageTraffic {
 
   // The kernel may hold a part of `range` for a READ, or because it writes back pages of a mapping.
   bool read_or_written_back(ByteRange range) const;
+  bool is_read(ByteRange range) const;
   // A change that bypasses the pages is under way.
   bool written_directly() const;
 

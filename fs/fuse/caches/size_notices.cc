@@ -3,12 +3,10 @@
 namespace cairn {
 
 Task<bool> SizeNotices::extend(InodeRef inode, uint64_t size) {
-  if (inode->size().extending() || under_way_ == kAtOnceMax) {
+  if (inode->size().extending()) {
     co_await finished_.wait();
     co_return false;
   }
-  if (notifications_.many_left()) co_return true;  // rely on the answer to GETATTR
-  ++under_way_;
   inode->report(&KernelSize::set_extending, true);
   const ByteRange added{inode->size().min(), kFileEnd};
   inode->report(&KernelSize::set, size);
@@ -16,7 +14,6 @@ Task<bool> SizeNotices::extend(InodeRef inode, uint64_t size) {
   if (inode->traffic().written_directly() && inode->may_have_pages()) co_await pages_.drop_range(inode, added);
   co_await send(inode, size);
   inode->report(&KernelSize::set_extending, false);
-  --under_way_;
   finished_.notify_all();
   // If another mount has truncated the file meanwhile, the last page may now show zeros past the end.
   if (inode->size().may_end_before(size)) (void)co_await pages_.drop_all(inode);

@@ -19,21 +19,17 @@ class SizeNotices {
   SizeNotices(World& world, Notifications& notifications, PageRecalls& pages)
       : notifications_(notifications), pages_(pages), finished_(world.executor()) {}
 
-  // Extends the file in the kernel to its current `size`. Returns false if it had to wait for other notices instead:
+  // Extends the file in the kernel to its current `size`. Returns false if it had to wait for another notice instead:
   // get the size again, and repeat the call.
   Task<bool> extend(InodeRef inode, uint64_t size);
   // Waits for the notice that is under way. Call it before answering a truncation, which a late notice would undo.
   Task<void> wait(InodeRef inode);
 
  private:
-  // A notice may block behind a request that waits for a recall, so threads must be left for recalls.
-  static constexpr size_t kAtOnceMax = kNotificationsAtOnce / 4;
-
   Task<void> send(InodeRef inode, uint64_t size);
 
   Notifications& notifications_;
   PageRecalls& pages_;
-  size_t under_way_ = 0;
   Condition finished_;
 };
 

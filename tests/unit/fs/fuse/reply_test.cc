@@ -7,6 +7,7 @@
 #include <set>
 
 #include "common/namespace/snapshot_inodes.h"
+#include "tests/unit/fs/fuse/simulated_loop.h"
 
 namespace cairn {
 namespace {
@@ -47,6 +48,19 @@ TEST(Reply, InodeNumbersInSnapshotsAreDistinctAndExactInJavaScript) {
     ASSERT_TRUE(show(snapshot_inode(kSnapshotSlots - 1, ((block + 1) << kLiveInodeBits) - 1)));
   EXPECT_TRUE(show(InodeId(7)));
   EXPECT_LT(*shown.rbegin(), uint64_t{1} << 53);
+}
+
+TEST(RequestGate, TakesMoreWritesWhileARecallIsBlocked) {
+  SimulatedLoop loop;
+  RequestGate gate;
+  const Reply write({.bytes = RequestGate::kBytesMax}, gate, loop.world().clock());
+  bool is_open = false;
+  gate.when_open([&is_open] { is_open = true; });
+  EXPECT_TRUE(gate.full());
+  gate.force_open(true);
+  EXPECT_TRUE(is_open && !gate.full());
+  gate.force_open(false);
+  EXPECT_TRUE(gate.full());
 }
 
 }  // namespace

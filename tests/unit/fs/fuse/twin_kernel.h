@@ -57,6 +57,7 @@ class TwinKernel : public KernelNotifications {
       case Notification::Kind::kEntry:
         return (what.expire ? "expire " : "entry ") + to_string(what.inode) + " " + what.name;
       case Notification::Kind::kSize:
+        return "size " + to_string(what.inode) + " " + std::to_string(what.size);
       case Notification::Kind::kInodes:
         return "inodes " + std::to_string(what.inodes.size());
     }

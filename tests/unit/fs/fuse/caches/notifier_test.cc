@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <deque>
 #include <gtest/gtest.h>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/unit/fs/fuse/simulated_loop.h"
@@ -84,6 +86,8 @@ class NotifierTest : public ::testing::Test {
   Task<void> read_under_way_at_the_end();
   Task<void> forget_pages_around_a_write();
   Task<void> forget_pages_while_a_write_comes();
+  Task<void> work_beside_many_writes();
+  Task<void> drop_behind_a_slow_read();
 
   SimulatedLoop loop_;
   World& world_;
@@ -93,6 +97,7 @@ class NotifierTest : public ::testing::Test {
   int gave_up_ = 0;
   int done_ = 0;
   int reads_ = 0;
+  bool is_blocked_ = false;
   TaskGroup tasks_;
 };
 
@@ -360,19 +365,51 @@ TEST_F(NotifierTest, ANotificationBehindAWriteThatCameIsLeftAlone) {
   run(forget_pages_while_a_write_comes());
 }
 
-Task<void> leave_returned_calls(Notifications* notifications) {
-  for (size_t i = 0; i < kNotificationsAtOnce; ++i) {
-    const Notifications::CallPtr call = notifications->send({.kind = Notification::Kind::kPages, .inode = InodeId(2)});
-    (void)co_await notifications->answer(call);
-    notifications->leave(call);
+// Each of these files has a WRITE that fills a page in part, and waits for another mount.
+Task<void> NotifierTest::work_beside_many_writes() {
+  constexpr uint64_t kFirst = 100, kFiles = 3 * kNotificationsAtOnce;
+  std::deque<InodeRef> files;
+  std::deque<PageTraffic::Write> writes;
+  Calls held;
+  for (uint64_t i = kFirst; i < kFirst + kFiles; ++i) {
+    const InodeRef& file = files.emplace_back(at(i));
+    inodes_.looked_up(*file, FileType::kRegular);
+    file->pages_given();
+    writes.emplace_back(file->traffic(), ByteRange{100, 200}, world_.clock().now(), PageTraffic::WriteWay::kPages);
+    held.push_back("pages " + std::to_string(i) + " 0..4096");
   }
-  co_await notifications->tasks().stop();
+  kernel_.hold(held);
+  for (const InodeRef& file : files)
+    tasks_.spawn(forget_pages(file->id()));
+  co_await until([&] { return std::cmp_equal(done_, kFiles); });
+  for (const std::string& call : held)
+    EXPECT_EQ(1u, kernel_.count(call)) << "the kernel does not hold a page that is up to date";
+  const bool extended = co_await notifier_->sizes().extend(at(2), 10'000);
+  EXPECT_TRUE(extended);
+  EXPECT_EQ("size 2 10000", kernel_.calls().back());
 }
 
-TEST_F(NotifierTest, OneThatHasReturnedDoesNotCountAsLeft) {
-  Notifications notifications(world_, kernel_, [] {}, {});
-  loop_.run(leave_returned_calls(&notifications));
-  EXPECT_FALSE(notifications.many_left());
+TEST_F(NotifierTest, AnyNumberOfBlockedOnesSuppressesNoOther) {
+  make();
+  run(work_beside_many_writes());
+}
+
+Task<void> NotifierTest::drop_behind_a_slow_read() {
+  const InodeRef inode = at(2);
+  const PageTraffic::Read read(inode->traffic(), {0, 4096});
+  kernel_.hold({"pages 2"});
+  tasks_.spawn(notifier_->drop_range(inode, {0, 8192}));
+  (void)co_await tasks_.sleep_for(3s);
+  EXPECT_EQ(1u, notifier_->under_way());
+  EXPECT_TRUE(is_blocked_);
+  kernel_.let_go();
+  co_await until([this] { return notifier_->under_way() == 0 && !is_blocked_; });
+}
+
+TEST_F(NotifierTest, OneForARangeOutwaitsAReadAndReportsThatItBlocks) {
+  make({.awaits_handover = [](InodeId) { return true; },
+        .tell_blocked = [this](bool is_blocked) { is_blocked_ = is_blocked; }});
+  run(drop_behind_a_slow_read());
 }
 
 TEST_F(NotifierTest, OneThatIsStuckEndsTheConnectionOnce) {
@@ -380,6 +417,16 @@ TEST_F(NotifierTest, OneThatIsStuckEndsTheConnectionOnce) {
   kernel_.hold({"pages 2"});
   run(forget_pages(InodeId(2)));
   EXPECT_EQ(1, gave_up_);
+}
+
+TEST_F(NotifierTest, OnlyAHandoverOfItsOwnFileExcusesOneThatIsStuck) {
+  const TimePoint began = world_.clock().now();
+  const auto awaits = [&](InodeId inode) { return inode == InodeId(3) || world_.clock().now() < began + 1s; };
+  make({.log_after = 10ms, .give_up_after = 50ms, .awaits_handover = awaits});
+  kernel_.hold({"pages 2"});
+  run(forget_pages(InodeId(2)));
+  EXPECT_EQ(1, gave_up_);
+  EXPECT_GT(world_.clock().now() - began, 1s);
 }
 
 // ---- names
