@@ -100,6 +100,7 @@ cairn_system_test(failover_long_test failover_test.py LABELS long ARGS --rounds 
 # Two and three mounts: each sees the others' changes immediately, even with an older kernel's features.
 cairn_system_test(coherence_test coherence_test.py LABELS quick ARGS each_kind_of_change_is_seen_at_once)
 cairn_system_test(coherence_long_test coherence_test.py LABELS long ARGS likewise_in_all_scenes likewise_with_what_linux_6_1_has)
+cairn_system_test(contended_writes_test contended_writes_test.py LABELS quick)
 cairn_system_test(contended_names_test contended_names_test.py LABELS ci)
 cairn_system_test(contended_names_long_test contended_names_test.py LABELS long
   ARGS what_is_replaced_1500_times_can_be_opened)
