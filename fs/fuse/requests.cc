@@ -183,7 +183,8 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
              .request_timeout = request_timeout,
              .listed_ahead = Condition(world.executor())},
       origins_(std::make_shared<KernelOrigins>(world.clock(), gate_, inodes, *activity_)),
-      watch_(gate_, callers_, tasks_),
+      watch_(
+          gate_, callers_, [this](int thread) { return fuse_ops::system_call_of(mount_, thread); }, tasks_),
       requests_(world.metrics().gauge("cairn_fuse_requests_waiting", "requests of the kernel in progress")),
       known_(world.metrics().gauge("cairn_fuse_inodes_known", "inodes that the kernel may refer to")),
       tasks_(world.executor(), world.clock()) {
@@ -192,7 +193,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
   file_system.set_origin_source(origins_);
   gate_.when_given_up([&file_system](RequestId request) { file_system.abandon(request); });
   gate_.when_ended_late([&file_system](RequestId request) { (void)file_system.answering(request); });
-  if (file_system.is_hard()) watch_.watch_all(file_system);
+  watch_.watch_all(file_system);
 }
 
 void Requests::collect() {

@@ -8,7 +8,7 @@ import signal
 import subprocess
 import sys
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
 from support.tree_tools import fails, read, write
 
 MIB = 1 << 20
@@ -132,6 +132,34 @@ def calls_wait_for_chunkservers_also_after_a_remount(cluster):
         assert_success(reader, writer)
 
 
+def ctrl_c_ends_a_read_of_a_program_with_a_handler(cluster):
+    """The kernel reports no signal to the mount for read-ahead, or with O_DIRECT. Each program has its own file, because
+    a wait for another program's page cannot be ended."""
+    cluster.up()
+    mnt, other = cluster.mount(options=HARD), cluster.mount("other")
+    ways, content = {"plain": 0, "direct": os.O_DIRECT}, os.urandom(MIB)
+    for name in ways:
+        write(f"{other}/{name}", content)
+    cluster.umount(other)
+    handler = "import signal; signal.signal(signal.SIGINT, lambda *_: os._exit(130))"
+    with Programs() as programs:
+        readers = {name: programs.prepare(f"{mnt}/{name}", f"os.pread(f, 4096, {MIB // 2})", f"{handler}; f = os.open(path, {flags})")
+                   for name, flags in ways.items()}
+        for name in SERVERS:
+            cluster.kill(name)
+        go(*readers.values())
+        wait_for("both reads", lambda: cluster.metrics(mnt)["cairn_fuse_requests_waiting"] >= len(readers))
+        wait_for_outage(cluster, "chunkservers", 1)
+        assert_waiting(*readers.values())
+        for reader in readers.values():
+            reader.send_signal(signal.SIGINT)
+        for name, reader in readers.items():
+            wait_for_data(f"the {name} read to end", lambda reader=reader: reader.poll() is not None)
+            assert reader.returncode == 130, f"{name}: {reader.stdout.read()}"
+    cluster.up()
+    assert all(read(f"{mnt}/{name}") == content for name in ways), "an interrupted read has left wrong pages"
+
+
 def a_replaced_process_waits_for_the_master_and_releases_killed_programs(cluster):
     cluster.up()
     mnt = cluster.mount(options=HARD)
@@ -202,4 +230,4 @@ def full_disks_and_lost_chunks_give_errors(cluster):
 if __name__ == "__main__":
     main([calls_wait_for_the_master_but_signals_and_df_do_not, calls_wait_for_chunkservers_also_after_a_remount,
           a_replaced_process_waits_for_the_master_and_releases_killed_programs, the_mount_ends_during_an_outage,
-          full_disks_and_lost_chunks_give_errors], masters=3)
+          ctrl_c_ends_a_read_of_a_program_with_a_handler, full_disks_and_lost_chunks_give_errors], masters=3)

@@ -177,4 +177,12 @@ std::optional<bool> is_writing_by(std::string_view call) {
   return std::ranges::count(kWrites, number) > 0 ? std::optional(true) : std::nullopt;
 }
 
+bool is_reading_by(std::string_view call) {
+  constexpr std::array kReads{SYS_read,    SYS_pread64,  SYS_readv,  SYS_preadv,
+                              SYS_preadv2, SYS_sendfile, SYS_splice, SYS_copy_file_range};
+  int number = -1;
+  std::from_chars(call.data(), call.data() + call.size(), number);
+  return !call.ends_with(" 0x0\n") && std::ranges::contains(kReads, number);
+}
+
 }  // namespace cairn

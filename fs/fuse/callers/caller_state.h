@@ -73,5 +73,7 @@ std::optional<CallerInfo::Identity> identity_in(std::string_view status);
 bool may_rename_by(std::string_view call);
 // Likewise. True if the thread writes to a file, false if it calls ftruncate(2), and otherwise none.
 std::optional<bool> is_writing_by(std::string_view call);
+// Likewise. True if the thread certainly reads from a file, and so does not wait for a page of a mapping.
+bool is_reading_by(std::string_view call);
 
 }  // namespace cairn

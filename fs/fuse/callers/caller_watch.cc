@@ -1,5 +1,10 @@
 #include "fs/fuse/callers/caller_watch.h"
 
+#include <linux/fuse.h>
+#include <map>
+#include <optional>
+#include <utility>
+
 namespace cairn {
 
 namespace {
@@ -10,8 +15,8 @@ constexpr Duration kStopSignalsAfter = std::chrono::seconds(5);
 constexpr Duration kLookAtAllCallers = std::chrono::seconds(1);  // there may be thousands
 }  // namespace
 
-CallerWatch::CallerWatch(RequestGate& gate, const CallerInfo& callers, TaskGroup& tasks)
-    : gate_(gate), callers_(callers), tasks_(tasks) {
+CallerWatch::CallerWatch(RequestGate& gate, const CallerInfo& callers, SystemCall system_call, TaskGroup& tasks)
+    : gate_(gate), callers_(callers), system_call_(std::move(system_call)), tasks_(tasks) {
   gate_.when_doubtful([this] {
     if (watching_ || tasks_.stop_requested()) return;
     watching_ = true;
@@ -24,10 +29,34 @@ Task<void> CallerWatch::look_for_signals(const FileSystem* file_system) {
     const TimePoint before = tasks_.clock().now();
     const Result<void> slept = co_await tasks_.sleep_for(kLookAtAllCallers);
     if (!slept) co_return;
+    co_await look_for_stopped_transfers();
+    if (!file_system->is_hard()) continue;
     if (!gate_.full() && !file_system->waits_for_servers() && !file_system->masters_are_away()) continue;
     for (const Reply* reply : gate_.waiting_since(before)) {
       if (callers_.fate(reply->caller()) == Fate::kIsBeingKilled) gate_.interrupted(reply->number());
     }
+  }
+}
+
+// The READ for a page of a mapping goes on, because its failure would raise SIGBUS.
+Task<void> CallerWatch::look_for_stopped_transfers() {
+  stopped_.clear();
+  std::multimap<int, std::pair<RequestId, uint32_t>> transfers;  // by thread: the number, and the opcode
+  for (const Reply* reply : gate_.waiting_since(tasks_.clock().now() - kStopSignalsAfter)) {
+    const uint32_t opcode = reply->call().opcode;
+    const bool is_transfer = opcode == FUSE_READ || opcode == FUSE_WRITE;
+    if (is_transfer && reply->caller() != 0 && callers_.state(reply->caller()) == CallerState::kAskedToStop)
+      transfers.emplace(reply->caller(), std::pair(reply->number(), opcode));
+  }
+  // All threads show a signal to their process, but only one handles it: the first, if it can.
+  std::map<uint32_t, int> first_threads;
+  for (const auto& [thread, transfer] : transfers) {
+    const std::string call = co_await system_call_(thread);
+    if (transfer.second == FUSE_READ ? !is_reading_by(call) : is_writing_by(call) != true) continue;
+    const std::optional<CallerInfo::Identity> who = callers_.identity(thread);
+    if (!who || first_threads.try_emplace(who->process, thread).first->second != thread) continue;
+    stopped_.insert(thread);
+    gate_.interrupted(transfer.first);
   }
 }
 
@@ -37,9 +66,9 @@ bool CallerWatch::must_be_let_go(const Reply& reply) const {
   if (reply.may_end() && callers_.is_ending(reply.caller())) return true;
   if (!reply.interrupted()) return false;
   const CallerState state = callers_.state(reply.caller());
-  if (state == CallerState::kAskedToStop)
-    return tasks_.clock().now() - reply.started() - reply.time_limited() >= kStopSignalsAfter;
-  return state == CallerState::kKilled;
+  if (state != CallerState::kAskedToStop) return state == CallerState::kKilled;
+  if (stopped_.contains(reply.caller()) && reply.time_limited() == Duration::zero()) return true;
+  return tasks_.clock().now() - reply.started() - reply.time_limited() >= kStopSignalsAfter;
 }
 
 Task<void> CallerWatch::watch() {

@@ -164,5 +164,14 @@ TEST(CallerState, OnlyAnotherSystemCallOfAProgramRulesOutARename) {
     EXPECT_TRUE(may_rename_by(unknown)) << unknown;
 }
 
+TEST(CallerState, OnlyASystemCallThatReadsCountsAsReading) {
+  const std::string arguments = " 0x3 0x7f00 0x1000 0x0 0x0 0x0 0x7ffc";
+  EXPECT_TRUE(is_reading_by(std::to_string(SYS_pread64) + arguments + " 0x7f12\n"));
+  EXPECT_FALSE(is_reading_by(std::to_string(SYS_write) + arguments + " 0x7f12\n")) << "its buffer is a mapping";
+  EXPECT_FALSE(is_reading_by("-1 0x7ffc 0x7f12\n")) << "a page fault";
+  EXPECT_FALSE(is_reading_by(std::to_string(SYS_read) + arguments + " 0x0\n")) << "a thread of the kernel";
+  EXPECT_FALSE(is_reading_by(""));
+}
+
 }  // namespace
 }  // namespace cairn
