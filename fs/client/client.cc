@@ -234,6 +234,15 @@ Task<void> Client::begin(bool takes_over) {
   taken_over.notify_all();
 }
 
+// A leader without chunkservers knows no size. With a size of 0, `df` would not even list the mount.
+Task<Result<StatFsReply>> Client::stat_fs(InodeId inode) {
+  Result<StatFsReply> space = co_await master.ask(StatFsRequest{.inode = inode, .file_limits = true});
+  if (!space) co_return space;
+  if (space->total_bytes > 0) last_size_bytes_ = space->total_bytes;
+  space->total_bytes = last_size_bytes_;
+  co_return space;
+}
+
 Task<void> Client::wait_taken_over() {
   while (is_taking_over_ && !has_begun_)
     co_await taken_over.wait();

@@ -117,9 +117,7 @@ class Client final : public FileSystem {
   }
   Task<Result<void>> set_acl(InodeId inode, AclKind kind, std::string value, bool clear_set_gid,
                              std::optional<Ownership> owned_by, RequestId request = 0) override;
-  Task<Result<StatFsReply>> stat_fs(InodeId inode) override {
-    return master.ask(StatFsRequest{.inode = inode, .file_limits = true});
-  }
+  Task<Result<StatFsReply>> stat_fs(InodeId inode) override;
 
   Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags, RequestId request = 0) override {
     return ops::open(*this, inode, flags, request);
@@ -303,6 +301,7 @@ class Client final : public FileSystem {
   void note_loss(const Error& error);
 
   std::optional<Error> loss_;
+  uint64_t last_size_bytes_ = 0;  // of the filesystem
   bool has_begun_ = false;  // begin() has ended
   bool is_taking_over_ = false;
 };

@@ -130,6 +130,15 @@ TEST_F(HardMount, ServersThatAreDownDoNotCountAsFull) {
   EXPECT_TRUE(outcome(reserved));
 }
 
+TEST_F(HardMount, TheFilesystemKeepsItsSizeWithoutChunkservers) {
+  const uint64_t size = outcome(begin(fs().stat_fs(kRootInode))).value().total_bytes;
+  crash_servers();
+  pass(100s);
+  const StatFsReply space = outcome(begin(fs().stat_fs(kRootInode))).value();
+  EXPECT_EQ(space.total_bytes, size);
+  EXPECT_EQ(space.free_bytes, 0u);
+}
+
 TEST_F(HardMount, SpaceThatIsNotFreedGivesAnError) {
   constexpr int kRemoved = 30;
   for (int i = 0; i < kRemoved; ++i)
