@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <fmt/format.h>
 #include <iterator>
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -26,6 +27,7 @@ constexpr Duration kDetachGrace = std::chrono::seconds(3);
 // One request to end may arrive as several signals: a service manager signals each process, and the watchdog passes its
 // signal on. If the watchdog is killed, one signal comes for each of its threads.
 constexpr Duration kOneRequest = std::chrono::seconds(1);
+constexpr Duration kLastAttempt = std::chrono::seconds(5);  // after `flush_timeout`
 constexpr size_t kUnsyncedLogged = 20;
 constexpr Duration kFlushForSuccessor = std::chrono::seconds(4);
 constexpr std::chrono::milliseconds kLogWaitAtHandOver(20);
@@ -447,6 +449,9 @@ Task<int> MountProcess::finish() {
   bool clean = end_ == SessionEnd::kUnmounted;
   guardian_.ending();
   orders_.reset();
+  const TimePoint deadline = world_.clock().now() + options_.flush_timeout;
+  TaskGroup limit(world_.executor(), world_.clock());
+  if (file_system_) limit.spawn(give_up_at(deadline + kLastAttempt, &limit));
   if (session_) {
     if (!over_ || !clean) session_->abort();
     co_await detach_on_pool();  // still mounted unless the kernel ended the session
@@ -458,7 +463,7 @@ Task<int> MountProcess::finish() {
   if (file_system_) {
     size_t unsynced = file_system_->unsynced().size();
     if (unsynced > 0) log_info("mount.flushing", "files={}", unsynced);
-    closed = co_await file_system_->close(world_.clock().now() + options_.flush_timeout);
+    closed = co_await file_system_->close(deadline);
     // An earlier loss fails `cairn umount`, but not this process: its supervisor would mount again.
     complete = closed;
     if (complete) complete = co_await file_system_->report_losses();
@@ -467,6 +472,7 @@ Task<int> MountProcess::finish() {
       log_unsynced();
     }
   }
+  co_await limit.stop();
   const char* connection_error = clean ? "" : "the connection to the kernel has failed";
   outcome_.set(complete ? connection_error : reason_of(complete.error()));
   co_await control_.stop();
@@ -477,6 +483,20 @@ Task<int> MountProcess::finish() {
   log_info("mount.ended", "mountpoint={} clean={} pid={}", quoted(options_.mountpoint), clean && complete.has_value(),
            ::getpid());
   co_return clean&& closed ? 0 : 1;
+}
+
+// Each request that waits for servers has its own timeout, and a sync makes several. The watchdog cleans up.
+Task<void> MountProcess::give_up_at(TimePoint deadline, TaskGroup* tasks) {
+  const Result<void> slept = co_await tasks->sleep_until(deadline);
+  if (!slept) co_return;
+  const std::string reason =
+      fmt::format("the servers did not answer in time (files that are not durable: {}); see {}",
+                  file_system_->unsynced().size(), options_.log_file.empty() ? "the mount's log" : options_.log_file);
+  log_error("mount.not_flushed", "error={} pid={}", quoted(reason), ::getpid());
+  log_unsynced();
+  outcome_.set(reason);
+  flush_log(std::chrono::seconds(1));
+  std::_Exit(1);
 }
 
 void MountProcess::log_unsynced() {

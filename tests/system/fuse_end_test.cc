@@ -99,6 +99,14 @@ TEST_F(MountEnd, WhatCouldNotBeWrittenIsNamed) {
   EXPECT_NE(std::string::npos, log_text().find("clean=false")) << log_text();
 }
 
+TEST_F(MountEnd, ASyncThatNeverEndsIsGivenUp) {
+  mount({"never_durable", hold()});
+  write_file_at(path("f"), "text");
+  ASSERT_EQ(0, ::umount2(mountpoint_.c_str(), 0));
+  EXPECT_TRUE(wait_for_end(record_.guardian.pid));
+  EXPECT_NE(std::string::npos, log_text().find("mount.not_written inode=")) << log_text();
+}
+
 // After umount(8), the process may continue to write data for minutes.
 TEST_F(MountEnd, TheMountpointCanBeUsedAgainWhileTheLastOneStillWrites) {
   mount({hold()});
