@@ -6,7 +6,8 @@ namespace cairn {
 
 namespace {
 constexpr uint32_t kCollisionsMin = 32;  // a short burst is not worth the names that all mounts must drop for a turn
-constexpr uint64_t kTurnMs = 10;
+// Late followers delay the holder's first replies as much as the handover.
+constexpr uint64_t kTurnPerHandover = 4, kTurnMinMs = 10, kUndelayedMaxMs = 100;
 constexpr size_t kNamesMin = 8;  // per turn; with fewer, asking for each name is faster
 // A few poor turns do not end them all, because each mount would have to list the directory for the next ones.
 constexpr size_t kSurplusMax = 8 * kNamesMin;
@@ -36,7 +37,7 @@ bool DirectoryTurns::due(SessionId session, InodeId directory) const {
   return found->second.collisions == kCollisionsMin && found->second.sessions.contains(session);
 }
 
-void DirectoryTurns::began(InodeId directory, uint64_t now_ms) {
+void DirectoryTurns::began(InodeId directory, uint64_t now_ms, uint64_t handover_ms) {
   Known* known = find(directory);
   if (!known) return;
   if (known->began_ms != 0 && known->names < kNamesMin) {
@@ -45,7 +46,7 @@ void DirectoryTurns::began(InodeId directory, uint64_t now_ms) {
   }
   known->names = known->began_ms == 0 ? 0 : std::min(known->names - kNamesMin, kSurplusMax);
   known->began_ms = now_ms;
-  known->ends_ms = now_ms + kTurnMs;
+  known->ends_ms = now_ms + std::clamp(kTurnPerHandover * handover_ms, kTurnMinMs, kUndelayedMaxMs);
 }
 
 void DirectoryTurns::used(InodeId directory, size_t names, uint64_t now_ms) {
@@ -57,7 +58,7 @@ void DirectoryTurns::used(InodeId directory, size_t names, uint64_t now_ms) {
 
 void DirectoryTurns::delay(InodeId directory, uint64_t now_ms) {
   Known* known = find(directory);
-  if (known) known->ends_ms = std::min(now_ms + kDelayMs, known->began_ms + kTurnMaxMs);
+  if (known) known->ends_ms = std::max(known->ends_ms, std::min(now_ms + kDelayMs, known->began_ms + kTurnMaxMs));
 }
 
 void DirectoryTurns::listed(InodeId directory, size_t names, uint64_t now_ms) {

@@ -27,12 +27,12 @@ class DirectoryTurns {
   // the first collision get turns.
   bool due(SessionId session, InodeId directory) const;
   // Call this once per turn, when the previous holder has reported all its changes. If the recent turns changed too
-  // few names, forgets the directory and its collisions.
-  void began(InodeId directory, uint64_t now_ms);
+  // few names, forgets the directory and its collisions. A slow handover makes the turn longer.
+  void began(InodeId directory, uint64_t now_ms, uint64_t handover_ms = 0);
   // Adds to the number of names changed in the current turn.
   void used(InodeId directory, size_t names, uint64_t now_ms);
   // Delays the next turn, so that it does not overtake a waiting request or interrupt a listing. The current turn
-  // then ends in 50 ms, but at most 500 ms after it began. The first turn is not delayed.
+  // then lasts 50 ms more, but at most 500 ms after it began. The first turn is not delayed.
   void delay(InodeId directory, uint64_t now_ms);
   // The holder has listed so many names, which it needs to use its turns. Also delays the next turn.
   void listed(InodeId directory, size_t names, uint64_t now_ms);

@@ -224,6 +224,7 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
     if (!all_lend(inode)) co_return Error(ErrorCode::kNotSupported, "a mount of version 0.1.0 uses this directory");
   }
   if (leases_.withheld(session)) co_return withheld_from(leases_, session);  // before other mounts lose their leases
+  const TimePoint recalled_at = core_.world().clock().now();
   Recalls::Change change = recalls_.begin(session, {{.inode = inode, .kind = RecallKind::kExclusive, .name = {}}});
   Result<void> asked = co_await recalls_.ask_all(change.id(), deadline);
   if (!asked) co_return asked.error();
@@ -245,7 +246,7 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
   if (lease.duration_ms == 0 && leases_.withheld(session)) co_return withheld_from(leases_, session);
   if (lease.duration_ms == 0) co_return Error(ErrorCode::kOverload, "this mount has too many exclusive leases");
   unheld_.taken(inode);
-  if (turn) turns_.began(inode);
+  if (turn) turns_.began(inode, core_.world().clock().now() - recalled_at);
   co_return lease;
 }
 

@@ -9,8 +9,8 @@ uint64_t NameTurns::now_ms() const {
   return static_cast<uint64_t>(core_.world().clock().now().time_since_epoch() / std::chrono::milliseconds(1));
 }
 
-void NameTurns::began(InodeId directory) {
-  turns_.began(directory, now_ms());
+void NameTurns::began(InodeId directory, Duration handover) {
+  turns_.began(directory, now_ms(), static_cast<uint64_t>(handover / std::chrono::milliseconds(1)));
   recent_.follow(directory, now_ms());
 }
 

@@ -25,7 +25,7 @@ class NameTurns {
     turns_.works(session, directory, collides, now_ms());
   }
   bool due(SessionId session, InodeId directory) const { return turns_.due(session, directory); }
-  void began(InodeId directory);
+  void began(InodeId directory, Duration handover);
   void delay(InodeId directory) { turns_.delay(directory, now_ms()); }
   void listed(InodeId directory, size_t names) { turns_.listed(directory, names, now_ms()); }
   // Waits until the next turn may begin.

@@ -46,6 +46,16 @@ TEST_F(Turns, LastTenMillisecondsUnlessARequestWaits) {
   EXPECT_EQ(turns_.ends_ms(kDirectory), now_ + 500);
 }
 
+TEST_F(Turns, LastLongerAfterASlowHandover) {
+  collide();
+  turns_.began(kDirectory, now_, 20);
+  turns_.delay(kDirectory, now_ + 1);
+  EXPECT_EQ(turns_.ends_ms(kDirectory), now_ + 80);
+  turns_.used(kDirectory, 8, now_);
+  turns_.began(kDirectory, now_ += 10'000, 9'000);
+  EXPECT_EQ(turns_.ends_ms(kDirectory), now_ + 100);
+}
+
 TEST_F(Turns, EndAfterOneWithFewChanges) {
   collide();
   for (int turn = 0; turn < 20; ++turn) {
