@@ -152,7 +152,8 @@ Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer 
   if (offset.value_or(0) + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
   const WriteErrors::Moment began = errors_.now();
   PieceChecksums checksums;
-  const std::optional<TimePoint> admitted = shared_.brake.admit(data.size(), unsynced_bytes());
+  std::optional<TimePoint> admitted;
+  if (shared_.brake.is_applied()) admitted = shared_.brake.admit(data.size(), unsynced_bytes());  // a sum over chunks
   if (admitted || data.size() >= WriteThreads::kLargeBytes || turn_.free() == 0)
     checksums = co_await take_turn(offset, data, admitted);
   co_await wait_for_link(data.size());

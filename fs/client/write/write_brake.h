@@ -30,12 +30,11 @@ class WriteBrake {
 
   // When a write of `bytes` may begin; no value: now. `unsynced_bytes`: of its file, without this write.
   std::optional<TimePoint> admit(uint64_t bytes, uint64_t unsynced_bytes);
+  bool is_applied() const { return is_forever_ || clock_.now() < until_; }
   // Waits for that time, or for release().
   Task<void> wait(TimePoint admitted);
 
  private:
-  bool is_applied() const { return is_forever_ || clock_.now() < until_; }
-
   Clock& clock_;
   Condition released_;
   bool is_forever_ = false;
