@@ -58,9 +58,9 @@ Task<Result<RemoveServerReply>> remove_server(ChunkRoom& room, RemoveServerReque
   Result<ServerRecord> known = room.core.machine().server(request.server);
   if (!known) co_return Error(ErrorCode::kNotFound, "no such chunkserver: " + to_string(request.server));
   if (!has_ended(room.servers, request.server)) {
-    co_return Error(ErrorCode::kBusy, "chunkserver " + known->address + " was active within the last " +
-                                          std::to_string(room.options.server_gone_ms / 1000) +
-                                          " s: drain it, stop it, then remove it");
+    // A new leader does not know for how long the server has been silent.
+    co_return Error(ErrorCode::kBusy, "chunkserver " + known->address + " may still run: drain it, stop it, wait " +
+                                          std::to_string(room.options.server_gone_ms / 1000) + " s, then remove it");
   }
   RemoveServerReply found;
   ChunkId after;
