@@ -89,7 +89,7 @@ TEST_F(OldAccessTime, AnUnmountReportsIt) {
 }
 
 TEST_F(OldAccessTime, AnUnmountWithoutMastersDoesNotWaitToReportIt) {
-  cluster_.master().pause();
+  cluster_.pause_masters();
   cluster_.simulator().run_for(14s);
   const TimePoint before = cluster_.simulator().now();
   ASSERT_TRUE(*cluster_.run<Result<void>>(0, unmount_after_read));

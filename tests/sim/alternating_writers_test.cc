@@ -60,7 +60,7 @@ class AlternatingWriters : public testing::Test {
     }
   }
   uint64_t version() {
-    const std::vector<ChunkEntry> chunks = *cluster.master_server()->machine().chunks(ChunkId{}, 10);
+    const std::vector<ChunkEntry> chunks = *cluster.machine().chunks(ChunkId{}, 10);
     for (const ChunkEntry& entry : chunks) {
       if (entry.chunk.refs > 0) return entry.chunk.version;
     }
@@ -129,11 +129,10 @@ TEST_F(AlternatingWriters, AfterAWriterThatDiedRaiseTheVersion) {
   expect_all();
 }
 
-TEST_F(AlternatingWriters, SurviveARestartOfTheMaster) {
+TEST_F(AlternatingWriters, SurviveARestartOfTheLeader) {
   append(0);
   append(1);
-  cluster.master().crash(Crash::kProcess);
-  cluster.start_master();
+  cluster.restart_leader(Crash::kProcess);
   append(0);
   append(1);
   expect_all();

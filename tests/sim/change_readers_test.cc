@@ -92,14 +92,14 @@ TEST_F(WaitingReaders, GetACloseOnlyAfterItsDataIsCommitted) {
   EXPECT_EQ(kinds_after(start), (std::vector{ChangeKind::kCreated, ChangeKind::kWritten, ChangeKind::kClosed}));
 }
 
-TEST_F(WaitingReaders, GetACloseOnceThroughARestartOfTheMaster) {
+TEST_F(WaitingReaders, GetACloseOnceThroughARestartOfTheMasters) {
   const OpenFile file = written_file();
   cluster_.simulator().run_for(1s);
   const ChangePosition start = read(kRootInode).next;
-  cluster_.master(0).crash(Crash::kProcess);
+  cluster_.crash_masters(Crash::kProcess);
   release(file);
   cluster_.simulator().run_for(1s);
-  cluster_.start_master(0);
+  cluster_.start_masters();
   cluster_.simulator().run_for(5s);
   EXPECT_EQ(kinds_after(start), std::vector{ChangeKind::kClosed});
 }

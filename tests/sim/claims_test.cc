@@ -39,8 +39,8 @@ Task<void> fill_until_refused(FS* fs, InodeId directory, std::shared_ptr<size_t>
 
 class Claims : public testing::Test {
  protected:
-  void start(size_t masters = 1, uint64_t seed = 1) {
-    cluster_ = std::make_unique<SimCluster>(seed, SimClusterOptions{.masters = masters, .mounts = 3});
+  void start(uint64_t seed = 1) {
+    cluster_ = std::make_unique<SimCluster>(seed, SimClusterOptions{.mounts = 3});
     ASSERT_TRUE(cluster_->start());
     top_ = make_directory(2, kRootInode, "t")->attributes.inode;
   }
@@ -119,7 +119,7 @@ TEST_F(Claims, CoverADirectoryThatIsMovedIn) {
 }
 
 TEST_F(Claims, AMountThatWasReplacedCannotWriteItsOpenFiles) {
-  start(3);
+  start();
   ASSERT_TRUE(claim(0, ClaimChange::kTake));
   const FS::HandleId handle = *create(0, "a");
   ASSERT_TRUE(on<void>(0, [&](FS& fs) { return fs.fsync(handle, false); }));
@@ -128,7 +128,7 @@ TEST_F(Claims, AMountThatWasReplacedCannotWriteItsOpenFiles) {
   cluster_->simulator().run_for(15s);
   ASSERT_TRUE(claim(1, ClaimChange::kTake));
   ASSERT_TRUE(claim(1, ClaimChange::kOffer));
-  cluster_->master(*cluster_->leading_master()).crash(Crash::kProcess);
+  cluster_->leader().crash(Crash::kProcess);
   cluster_->mount_node(0).resume();
   for (int i = 0; i < 5; ++i) {
     EXPECT_FALSE(write(0, handle));
@@ -171,13 +171,13 @@ TEST_F(Claims, OutlastTheSessionOfTheirMount) {
 TEST_F(Claims, ATakeoverKeepsWhatWasAcceptedAndEndsTheRest) {
   for (uint64_t seed = 1; seed <= 8; ++seed) {
     SCOPED_TRACE(seed);
-    start(3, seed);
+    start(seed);
     const FS::HandleId handle = *create(0, "open");
     auto files = std::make_shared<size_t>(0);
     auto refused = std::make_shared<bool>(false);
     cluster_->mount_node(0).spawn(fill_until_refused(cluster_->file_system(0), top_, files, refused));
     cluster_->simulator().run_for(seed * 7ms);
-    if (seed % 2 == 0) cluster_->master(*cluster_->leading_master()).crash(Crash::kProcess);
+    if (seed % 2 == 0) cluster_->leader().crash(Crash::kProcess);
     ASSERT_TRUE(claim(1, ClaimChange::kTake));
     const size_t accepted = *files;
     EXPECT_TRUE(write(0, handle).failed_with(ErrorCode::kReadOnly));

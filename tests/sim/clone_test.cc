@@ -85,7 +85,7 @@ class Clone : public testing::Test {
     auto cloned = cluster.run<Result<uint64_t>>(0, [](FS& fs) { return clone_file(fs, "a", "b"); });
     expect_done(cloned, "clone");
     EXPECT_EQ(**cloned, kSourceBytes);
-    EXPECT_EQ(cluster.master_server()->machine().counters().chunks, 1u) << "data was copied";
+    EXPECT_EQ(cluster.machine().counters().chunks, 1u) << "data was copied";
   }
   static void write(SimCluster& cluster, size_t mount, const std::string& name, uint64_t offset,
                     const std::string& text) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "common/runtime/sync.h"
+#include "tests/sim/late_followers.h"
 #include "tests/sim/sim_files.h"
 
 namespace cairn {
@@ -57,7 +58,12 @@ Task<size_t> count_names(FS& fs, InodeId directory) {
   co_return count;
 }
 
-class CrowdedDirectory : public testing::TestWithParam<bool> {
+struct Crowd {
+  bool renames = false;
+  bool has_late_followers = false;
+};
+
+class CrowdedDirectory : public testing::TestWithParam<Crowd> {
  protected:
   static SimClusterOptions options() {
     SimClusterOptions options{.mounts = 3};
@@ -75,6 +81,7 @@ class CrowdedDirectory : public testing::TestWithParam<bool> {
 
 TEST_P(CrowdedDirectory, BelongsToOneAfterTheOther) {
   ASSERT_TRUE(cluster_.start());
+  if (GetParam().has_late_followers) make_followers_late(cluster_);
   cluster_.simulator().run_for(1s);
   auto made = cluster_.run<Result<Entry>>(0, [](FS& fs) { return fs.make_directory(kRootInode, "d", 0755, {}); });
   ASSERT_TRUE(made && *made);
@@ -84,7 +91,7 @@ TEST_P(CrowdedDirectory, BelongsToOneAfterTheOther) {
     makers.push_back(std::make_shared<Maker>());
     cluster_.mount_node(mount).spawn(keep_making_files(cluster_.mount_node(mount), cluster_.file_system(mount),
                                                        directory, std::string(1, static_cast<char>('a' + mount)),
-                                                       GetParam(), makers.back()));
+                                                       GetParam().renames, makers.back()));
   }
   cluster_.simulator().run_for(2500ms);
   size_t before = 0;
@@ -109,7 +116,9 @@ TEST_P(CrowdedDirectory, BelongsToOneAfterTheOther) {
         << "on mount " << mount;
 }
 
-INSTANTIATE_TEST_SUITE_P(WithAndWithoutRename, CrowdedDirectory, testing::Bool());
+INSTANTIATE_TEST_SUITE_P(All, CrowdedDirectory,
+                         testing::Values(Crowd{}, Crowd{.renames = true},
+                                         Crowd{.renames = true, .has_late_followers = true}));
 
 }  // namespace
 }  // namespace cairn

@@ -33,6 +33,7 @@ class DamagedTables : public RepairFixture {
     co_return listing->entries.size();
   }
 
+  // A single master cannot get its state from another one, so its scenes differ.
   void start(size_t masters) {
     SimClusterOptions options{.masters = masters, .mounts = 2};
     options.client.names_local = false;

@@ -37,7 +37,7 @@ TEST(DataSync, WithinTheFilesSizeNeedsNoMasterAndSurvivesAPowerCut) {
   auto made = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_log(fs); });
   ASSERT_TRUE(made && *made);
   OpenFile log = **made;
-  cluster.simulator().block(cluster.mount_node(0), cluster.master());
+  cluster.block_masters(cluster.mount_node(0));
   auto synced =
       cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_datasync(fs, log.handle, 100'000, "second"); }, 1s);
   ASSERT_TRUE(synced) << "it waits for the master";
@@ -97,12 +97,12 @@ TEST(DataSync, TheTimeOfAWriteOutlivesAChangeOfTimesThatFails) {
   auto written =
       cluster.run<Result<void>>(0, [&](FS& fs) { return fs.write(log.handle, 0, Buffer::copy_of("third")); });
   ASSERT_TRUE(written && *written);
-  cluster.master().crash(Crash::kProcess);
+  cluster.crash_masters(Crash::kProcess);
   auto set =
       cluster.run<Result<AttributesView>>(0, [&](FS& fs) { return fs.set_attributes(log.inode, {.mtime = 1}); }, 100s);
   ASSERT_TRUE(set) << "it waits forever";
   ASSERT_FALSE(*set);
-  cluster.start_master();
+  cluster.start_masters();
   cluster.simulator().run_for(10s);
   EXPECT_GT(mtime(1), before);
 }

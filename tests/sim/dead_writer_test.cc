@@ -76,12 +76,12 @@ class DeadWriter : public testing::Test {
           cluster.run<Result<void>>(0, [&](FS& fs) { return write_synced_block(fs, logs.back().handle, 0, 'a'); }));
     }
     cluster.simulator().run_for(1s);  // until no write-back is planned, which would commit the logs
-    cluster.master().pause();
+    cluster.pause_masters();
     for (const OpenFile& log : logs)
       cluster.mount_node(0).spawn(write_and_flush(cluster.file_system(0), log.handle, kBlock, 'b'));
     cluster.simulator().run_for(200ms);
     cluster.mount_node(0).crash(Crash::kProcess);
-    cluster.master().resume();
+    cluster.resume_masters();
     return logs;
   }
 };

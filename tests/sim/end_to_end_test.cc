@@ -161,7 +161,7 @@ TEST_F(EndToEnd, TheMasterRestartsInTheMiddle) {
 // The states of all chunks that are part of a file.
 std::vector<ChunkState> chunk_states(SimCluster& cluster) {
   std::vector<ChunkState> states;
-  Result<std::vector<ChunkEntry>> chunks = cluster.master_server()->machine().chunks(ChunkId{}, 1000);
+  Result<std::vector<ChunkEntry>> chunks = cluster.machine().chunks(ChunkId{}, 1000);
   for (const ChunkEntry& entry : chunks ? *chunks : std::vector<ChunkEntry>()) {
     if (entry.chunk.refs > 0) states.push_back(entry.chunk.state);
   }
@@ -240,7 +240,7 @@ TEST_F(EndToEnd, AChunkThatItsLastCloseCouldNotSealIsSealedLater) {
   ASSERT_DONE(written);
   cluster.start_server(2);
   auto joining = [&] {
-    Result<std::vector<ChunkEntry>> chunks = cluster.master_server()->machine().chunks(ChunkId{}, 1000);
+    Result<std::vector<ChunkEntry>> chunks = cluster.machine().chunks(ChunkId{}, 1000);
     return chunks && std::ranges::any_of(*chunks, [](const ChunkEntry& entry) {
       return entry.chunk.refs > 0 && entry.chunk.pending && !entry.chunk.pending->joiners.empty();
     });
@@ -260,9 +260,9 @@ Task<Result<void>> unlink_name(FS& fs, std::string name) {
   co_return done;
 }
 
-// The mount keeps dirty data while the master is down, however long. Its session survives, because log time does not
+// The mount keeps dirty data while the masters are down, however long. Its session survives, because log time does not
 // advance.
-TEST_F(EndToEnd, WhatIsDirtyWhenTheMasterGoesIsWrittenWhenItIsBack) {
+TEST_F(EndToEnd, WhatIsDirtyWhenTheMastersGoIsWrittenWhenTheyAreBack) {
   SimCluster cluster(12, {.mounts = 2});
   ASSERT_TRUE(cluster.start());
   // Mount 0 has an open chunk for its file. Mount 1 has written nothing yet, and has no granted chunks.
@@ -282,7 +282,7 @@ TEST_F(EndToEnd, WhatIsDirtyWhenTheMasterGoesIsWrittenWhenItIsBack) {
         cluster.run<Result<void>>(i, [&](FS& fs) -> Task<Result<void>> { return fs.write(handles[i], 0, data); });
     ASSERT_DONE(written);
   }
-  cluster.master().crash(Crash::kPower);
+  cluster.crash_masters(Crash::kPower);
   cluster.simulator().run_for(std::chrono::minutes(10));
   for (size_t i : {0, 1}) {
     EXPECT_FALSE(cluster.file_system(i)->unsynced().empty());
@@ -295,7 +295,7 @@ TEST_F(EndToEnd, WhatIsDirtyWhenTheMasterGoesIsWrittenWhenItIsBack) {
     EXPECT_FALSE(refused->has_value());
     EXPECT_LT(cluster.simulator().now() - asked, std::chrono::seconds(130));
   }
-  cluster.start_master();
+  cluster.start_masters();
   for (size_t i : {0, 1}) {
     FileSystem* fs = cluster.file_system(i);
     ASSERT_TRUE(cluster.simulator().run_until([&] { return fs->unsynced().empty(); }, std::chrono::seconds(70)));
@@ -325,9 +325,9 @@ TEST_F(EndToEnd, AnFsyncWithoutAMasterFailsAfterOneTimeout) {
   EXPECT_LT(cluster.simulator().now() - asked, std::chrono::milliseconds(4500));
 }
 
-// There are more open files than fit into one message: a new master must get all of them before it deletes removed
+// There are more open files than fit into one message: a new leader must get all of them before it deletes removed
 // files.
-TEST_F(EndToEnd, AfterARestartOfTheMasterAllOpenFilesAreStillOpen) {
+TEST_F(EndToEnd, AfterARestartOfTheLeaderAllOpenFilesAreStillOpen) {
   constexpr int kFiles = 25;
   SimClusterOptions options{.mounts = 2};
   options.client.reclaim_page = 10;
@@ -342,14 +342,13 @@ TEST_F(EndToEnd, AfterARestartOfTheMasterAllOpenFilesAreStillOpen) {
         0, [&](FS& fs) { return write_and_sync(fs, handles.back(), 0, pattern(1000, static_cast<uint8_t>(i))); });
     ASSERT_DONE(written);
   }
-  cluster.master().crash(Crash::kProcess);
-  cluster.start_master();
+  cluster.restart_leader(Crash::kProcess);
   for (int i = 0; i < kFiles; ++i) {
     auto removed = cluster.run<Result<void>>(1, [&](FS& fs) { return unlink_name(fs, std::to_string(i)); });
     ASSERT_DONE(removed);
   }
   cluster.simulator().run_for(std::chrono::seconds(90));  // longer than the grace time of deleted chunks
-  EXPECT_EQ(cluster.master_server()->machine().counters().chunks, uint64_t{kFiles});
+  EXPECT_EQ(cluster.machine().counters().chunks, uint64_t{kFiles});
   for (int i = 0; i < kFiles; ++i) {
     FS::HandleId handle = handles[static_cast<size_t>(i)];
     auto read = cluster.run<Result<Payload>>(0, [&](FS& fs) { return read_handle(fs, handle, 1000); });

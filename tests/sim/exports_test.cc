@@ -125,7 +125,7 @@ class Exports : public RepairFixture {
   void set(SimCluster& cluster, std::string path, bool remove = false, bool read_only = false) {
     SetExportRequest request{.rule = {.path = std::move(path), .client = "*", .groups = {}}, .remove = remove};
     request.rule.read_only = read_only;
-    ask(cluster, "master:9400", std::move(request));
+    ask(cluster, cluster.leader_address(), std::move(request));
   }
 };
 
@@ -165,8 +165,9 @@ TEST_F(Exports, NumbersOfInodesOpenNothingElsewhere) {
   auto tree = std::make_shared<Tree>();
   auto made = cluster.run<Result<void>>(0, [&](FileSystem&) { return make_tree(node, tree); });
   ASSERT_TRUE(made && *made);
-  ask(cluster, "master:9400", SetExportRequest{.rule = {.path = "/mine", .client = "*", .groups = {}}});
-  ask(cluster, "master:9400", SetExportRequest{.rule = {.path = "/", .client = "*", .groups = {}}, .remove = true});
+  ask(cluster, cluster.leader_address(), SetExportRequest{.rule = {.path = "/mine", .client = "*", .groups = {}}});
+  ask(cluster, cluster.leader_address(),
+      SetExportRequest{.rule = {.path = "/", .client = "*", .groups = {}}, .remove = true});
   auto answers = std::make_shared<Answers>();
   auto asked = cluster.run<Result<void>>(0, [&](FileSystem&) { return ask_for(node, *tree, answers); });
   ASSERT_TRUE(asked && *asked);
@@ -219,7 +220,7 @@ TEST_F(Exports, ASessionThatEndedUnderAnotherLeaderIsNotAffected) {
   ASSERT_TRUE(transfer_to(0));
   SetExportRequest request{.rule = {.path = "/", .client = "*", .groups = {}}};
   request.rule.read_only = true;
-  EXPECT_EQ(ask(cluster, "master:9400", request).sessions, 1u);
+  EXPECT_EQ(ask(cluster, cluster.leader_address(), request).sessions, 1u);
 }
 
 TEST_F(Exports, FsyncReportsALocalChangeThatTheMastersRefuse) {
@@ -235,7 +236,7 @@ TEST_F(Exports, FsyncReportsALocalChangeThatTheMastersRefuse) {
   ASSERT_TRUE(make(top).value());
   cluster.mount_node(1).pause();  // before it has reported the change
   SetExportRequest request{.rule = {.path = "/", .client = "*", .read_only = true, .groups = {}}};
-  ask(cluster, "master:9400", request);
+  ask(cluster, cluster.leader_address(), request);
   cluster.mount_node(1).resume();
   EXPECT_FALSE(cluster.run<Result<void>>(1, [&](FileSystem& fs) { return fs.fsync_directory(top); }).value());
   const auto sync = [](FileSystem& fs) { return fs.sync_mount(kNever); };
@@ -287,8 +288,7 @@ TEST_F(Exports, AFileThatWasInTheTrashDuringAnElectionCanBeWrittenAgain) {
   ASSERT_TRUE(call([&](FS& fs) { return fs.unlink(directory, "f"); }));
   ASSERT_TRUE(call([&](FS& fs) { return fs.remove_directory(tree->mine, "d"); }));
   cluster.simulator().run_for(4s);
-  cluster.master().crash(Crash::kProcess);
-  cluster.start_master();
+  cluster.restart_leader(Crash::kProcess);
   cluster.simulator().run_for(4s);
   ASSERT_TRUE(change(RestoreTrashOp{.inode = file, .new_parent = tree->mine, .new_name = "f"}));
   ASSERT_TRUE(cluster.run<Result<Entry>>(0, [&](FS& fs) { return fs.lookup(tree->mine, "f"); }).value());
@@ -307,8 +307,7 @@ TEST_F(Exports, TheReaderOfARestoredFileKeepsItsSessionThroughTwoElections) {
   };
   const auto call = [&](const std::function<Task<Result<void>>(FS&)>& task) { return cluster.run(0, task).value(); };
   const auto elect = [&] {
-    cluster.master().crash(Crash::kProcess);
-    cluster.start_master();
+    cluster.restart_leader(Crash::kProcess);
     cluster.simulator().run_for(4s);
   };
   ASSERT_TRUE(change(SetTreeOp{.trash_ms = 600'000}));
@@ -344,12 +343,12 @@ TEST_F(Exports, AWaitingMoveObeysAnExportThatIsAddedMeanwhile) {
   cluster.mount_node(2).pause();
   const auto move = [&](FS& fs) { return fs.rename(kRootInode, "mine", tree->other, "mine", 0); };
   ASSERT_FALSE(cluster.run<Result<void>>(0, move, 100ms));
-  ask(cluster, "master:9400", SetExportRequest{.rule = {.path = "/other", .client = "*", .read_only = true}});
+  ask(cluster, cluster.leader_address(),
+      SetExportRequest{.rule = {.path = "/other", .client = "*", .read_only = true}});
   cluster.mount_node(2).resume();
   cluster.simulator().run_for(2s);
   // The mover may not write to the target any more.
-  EXPECT_EQ(cluster.master_server()->machine().lookup(kRootInode, "mine", ReadMode::kMayBlock)->attributes.inode,
-            tree->mine);
+  EXPECT_EQ(cluster.machine().lookup(kRootInode, "mine", ReadMode::kMayBlock)->attributes.inode, tree->mine);
   EXPECT_TRUE(cluster.run<Result<void>>(1, write_byte).value());
 }
 
@@ -390,7 +389,9 @@ TEST_F(Exports, TwoRemovalsAtTheSameTimeLoseNoData) {
   cluster.mount_node(2).pause();  // the first removal waits for it
   for (const char* path : {"/", "/mine"}) {
     const SetExportRequest request{.rule = {.path = path, .client = "*"}, .remove = true};
-    const auto remove = [&](FS&) { return ask_server(cluster.mount_node(0), *parse_address("master:9400"), request); };
+    const auto remove = [&](FS&) {
+      return ask_server(cluster.mount_node(0), *parse_address(cluster.leader_address()), request);
+    };
     (void)cluster.run<Result<SetExportReply>>(0, remove, 20ms);
   }
   ASSERT_TRUE(write_byte(1, mine));
@@ -418,7 +419,7 @@ struct RefusedWriter {
 
   void set_read_only(bool is_read_only, Duration time) {
     const SetExportRequest request{.rule = {.path = "/", .client = "*", .read_only = is_read_only}};
-    const Address master = *parse_address("master:9400");
+    const Address master = *parse_address(cluster.leader_address());
     const auto ask = [&](FileSystem&) { return ask_server(cluster.mount_node(0), master, request); };
     (void)cluster.run<Result<SetExportReply>>(0, ask, 100ms);
     cluster.simulator().run_for(time);

@@ -68,7 +68,8 @@ class FastNetwork : public testing::Test {
                              .latency_max = kRoundTrip / 2 + 10us,
                              .window_bytes = 64 * kMiB,
                              .delays_some = false};
-    cluster_.emplace(seed, SimClusterOptions{.mounts = 2, .simulator = network, .client = std::move(client)});
+    cluster_.emplace(
+        seed, SimClusterOptions{.masters = masters_, .mounts = 2, .simulator = network, .client = std::move(client)});
     CHECK(cluster_->start());
     sim().run_for(1s);
   }
@@ -120,7 +121,9 @@ class FastNetwork : public testing::Test {
   template <class Visit>
   void while_stopped(Visit visit) {
     sim().run_for(1s);
-    std::vector<SimNode*> nodes{&cluster_->master()};
+    std::vector<SimNode*> nodes;
+    for (size_t i = 0; i < cluster_->masters(); ++i)
+      nodes.push_back(&cluster_->master(i));
     for (size_t i = 0; i < cluster_->servers(); ++i)
       nodes.push_back(&cluster_->server(i));
     for (size_t i = 0; i < nodes.size(); ++i) {
@@ -154,11 +157,15 @@ class FastNetwork : public testing::Test {
     }
   }
 
+  // Scenes that count a mount's round trips use one, because the simulator would put the long link between masters,
+  // too.
+  size_t masters_ = 3;
   std::optional<SimCluster> cluster_;
 };
 
 TEST_F(FastNetwork, AStreamMovesAtLeast32MiBPerRoundTrip) {
   if (only_samples()) GTEST_SKIP() << "other cases move smaller streams";
+  masters_ = 1;
   start({}, 2);  // with about half of the seeds, writing takes one more round trip, and reaches only 28 MiB
   const OpenFile file = must(kWriting, make_open_file(fs(kWriting), "large"));
   must(kWriting, write_in_pieces(fs(kWriting), file.handle, 0, 192 * kMiB));
@@ -218,6 +225,7 @@ TEST_F(FastNetwork, DataThatWasReadAheadEndsWithAnyWrite) {
 }
 
 TEST_F(FastNetwork, WalkingATreeTakesHalfARoundTripPerDirectory) {
+  masters_ = 1;
   start();
   std::vector<InodeId> directories{kRootInode};
   for (size_t i = 0; i < 84; ++i) {
@@ -244,6 +252,7 @@ TEST_F(FastNetwork, SmallFilesInAnyOrderAreFetchedTogether) {
 }
 
 TEST_F(FastNetwork, ASyncedMiBTakesOneRoundTrip) {
+  masters_ = 1;
   start();
   const OpenFile file = must(kWriting, make_open_file(fs(kWriting), "log"));
   const double trips = round_trips([&] {

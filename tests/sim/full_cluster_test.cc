@@ -88,7 +88,7 @@ class TwoFullServers : public FullCluster {
       ASSERT_TRUE(read) << read.error().message();
       EXPECT_TRUE(flatten(*read).view() == content_at(at, kMiB));
     }
-    const ChunkRecord chunk = cluster.master_server()->machine().chunks(ChunkId{}, 1)->front().chunk;
+    const ChunkRecord chunk = cluster.machine().chunks(ChunkId{}, 1)->front().chunk;
     EXPECT_EQ(chunk.redundancy().copies(), 2u);
     EXPECT_FALSE(chunk.pending);
   }
@@ -113,10 +113,10 @@ TEST_F(TwoFullServers, SyncedDataCanBeReadAfterTheWriterHasDied) {
   const Buffer data = Buffer::copy_of(content_at(kSyncedBytes, 60'000));
   ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [&](FS& fs) { return fs.write(file.handle, kSyncedBytes, data); })),
             ErrorCode{});
-  cluster.master().crash(Crash::kPower);  // so that the writer cannot give the write up
+  cluster.crash_masters(Crash::kPower);  // so that the writer cannot give the write up
   cluster.simulator().run_for(1s);
   cluster.mount_node(0).crash(Crash::kPower);
-  cluster.start_master();
+  cluster.start_masters();
   cluster.simulator().run_for(30s);
   expect_synced_data_on_the_other_mount();
 }

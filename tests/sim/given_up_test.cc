@@ -169,7 +169,7 @@ TEST_F(GivenUp, AWriterThatWasAheadAppendsAtTheEndThatTheMastersHave) {
   ASSERT_TRUE(at);
   ASSERT_EQ(fsync(), ErrorCode{});
   EXPECT_LT(*at, kStart + 60 * kMiB) << "nothing was lost";
-  EXPECT_EQ(cluster_.master_server()->machine().inode(file_.inode, ReadMode::kMayBlock)->attributes.size, *at + kMiB);
+  EXPECT_EQ(cluster_.machine().inode(file_.inode, ReadMode::kMayBlock)->attributes.size, *at + kMiB);
 }
 
 INSTANTIATE_TEST_SUITE_P(Places, GivenUpAppends,

@@ -12,6 +12,8 @@ using namespace std::chrono_literals;
 class HardMount : public FullCluster {
  protected:
   static constexpr Duration kTimeout = 5s;
+  // Without chunkservers, each master leads for 30 s. The last new leader then removes none of them for 15 s.
+  static constexpr Duration kUntilServersAreGone = 120s;
   static constexpr RequestId kRequest = 42;
   template <class T>
   using Later = std::shared_ptr<std::optional<Result<T>>>;
@@ -92,13 +94,13 @@ TEST_F(HardMount, AbandonedCallsEndAndLeaveNoError) {
 }
 
 TEST_F(HardMount, AnAbandonedChangeThatWasNotSentNeverHappens) {
-  cluster_->master().pause();
+  cluster_->pause_masters();
   pass(20s);
   const auto made = begin(fs().make_directory(kRootInode, "d", 0755, {.request = kRequest}));
   pass(20s);
   fs().abandon(kRequest);
   EXPECT_EQ(outcome(made, 1s).code(), ErrorCode::kInterrupted);
-  cluster_->master().resume();
+  cluster_->resume_masters();
   EXPECT_FALSE(outcome(begin(fs(1).lookup(kRootInode, "d"), 1)).value().attributes.inode);
 }
 
@@ -112,7 +114,7 @@ TEST_F(HardMount, ASyncOfTheMountKeepsItsDeadlineAndLeavesNoError) {
 TEST_F(HardMount, WaitsEndOneTimeoutAfterTheMountIsSoftened) {
   write_without_servers();
   const auto synced = begin(fs().fsync(file_.handle, false));
-  cluster_->master().pause();
+  cluster_->pause_masters();
   const auto space = begin(fs().stat_fs(kRootInode));
   pass(100s);
   fs().soften();
@@ -168,10 +170,10 @@ TEST_F(HardMount, CallsFailWhenTheirChunksTurnOutToBeLost) {
   const auto read = begin(read_range(fs(1), closed, 0, 1), 1);
   pass(50s);
   const auto opened = begin(write_synced_at(fs(1), other, 0, 1), 1);
-  pass(50s);
+  pass(kUntilServersAreGone - 50s);
   ASSERT_FALSE(synced->has_value() || read->has_value() || opened->has_value());
   for (const ServerId server : servers)
-    ask(*cluster_, "master:9400", RemoveServerRequest{.server = server, .force = true});
+    ask(*cluster_, cluster_->leader_address(), RemoveServerRequest{.server = server, .force = true});
   pass(100s);
   ASSERT_TRUE(synced->has_value() && read->has_value() && opened->has_value());
   EXPECT_EQ(synced->value().error().as_errno(), EIO);
@@ -186,11 +188,12 @@ TEST_F(HardMount, ChangesFailWhenADeadWritersChunkIsLost) {
   crash_servers();
   cluster_->mount_node(0).crash(Crash::kProcess);
   const auto cut = begin(fs(1).set_attributes(file_.inode, {.size = 1}), 1);
-  pass(100s);
+  pass(kUntilServersAreGone);
   ASSERT_FALSE(cut->has_value());
   for (const ServerId server : servers) {
     const RemoveServerRequest request{.server = server, .force = true};
-    ASSERT_TRUE(outcome(begin(ask_server(cluster_->mount_node(1), *parse_address("master:9400"), request), 1)));
+    ASSERT_TRUE(
+        outcome(begin(ask_server(cluster_->mount_node(1), *parse_address(cluster_->leader_address()), request), 1)));
   }
   EXPECT_EQ(outcome(cut).code(), ErrorCode::kIo);
 }
@@ -207,8 +210,7 @@ class HardKernels : public Kernels, public testing::WithParamInterface<bool> {
     write(1, written, 0, "data");
     ASSERT_EQ(0, run(1, kernel(1).close(written)));
     cluster_->simulator().run_for(2s);
-    const ServerId server =
-        cluster_->master_server()->machine().chunks(ChunkId(), 1)->at(0).chunk.replicas.at(0).server;
+    const ServerId server = cluster_->machine().chunks(ChunkId(), 1)->at(0).chunk.replicas.at(0).server;
     while (cluster_->chunk_server(holder_)->server() != server)
       ++holder_;
   }

@@ -9,7 +9,8 @@ namespace {
 class ReturningDisk : public EndToEnd {
  protected:
   static SimClusterOptions watched() {
-    SimClusterOptions options{.mounts = 2};
+    // The scenes last for minutes, and the second mount only checks the result.
+    SimClusterOptions options{.masters = 1, .mounts = 2};
     options.server.store.watched = true;
     options.server.store.hard_disk = true;
     return options;

@@ -170,6 +170,7 @@ TEST_F(LateAnswers, NoAnswerExtendsAnOpenFile) {
 // Found on Linux 6.18 by coherence_random_test. After a short READ, a lookup must bring a new size. The kernel then
 // waits for a READ of the last page, to clear it. Meanwhile, a call extends the file.
 TEST_F(LateAnswers, ALookupClearsNothingOfAFileThatGrowsMeanwhile) {
+  masters_ = 1;  // the delays below cover one round trip, and a lookup on three masters takes two
   start({settings(), settings()});
   for (int i = 0; i < 24; ++i) {
     const std::string path = "/x" + std::to_string(i);

@@ -71,7 +71,7 @@ TEST_P(KernelNames, ALookupThatTheMastersDoNotAnswerFailsAndUnmountsNothing) {
   EXPECT_EQ(0, run(0, kernel(0).chmod("/home/private", 0700)));
   cluster_->simulator().run_for(500ms);
   EXPECT_EQ(0, stat_error(1, "/home"));
-  cluster_->simulator().block(cluster_->master(), cluster_->mount_node(1));
+  cluster_->block_masters(cluster_->mount_node(1));
   EXPECT_EQ(EIO, stat_error(1, "/home/private"));
   cluster_->simulator().unblock_all();
   cluster_->simulator().run_for(5s);
@@ -188,7 +188,7 @@ TEST_P(KernelNames, ADirectoryThatIsLostWithTheSessionDoesNotLookRemoved) {
     ASSERT_EQ(0, run(1, kernel(1).mkdir(path)));
     cluster_->simulator().run_for(100ms);
   }
-  cluster_->simulator().block(cluster_->mount_node(1), cluster_->master());
+  cluster_->block_masters(cluster_->mount_node(1));
   ASSERT_EQ(0, run(1, kernel(1).mkdir("/own/lost")));
   const SimKernel::InodePtr lost = run(1, kernel(1).hold("/own/lost")).value;
   ASSERT_TRUE(lost && removed);
@@ -210,7 +210,7 @@ Task<Result<void>> end_mount(KernelMount* mount, FileSystem* file_system) {
 
 TEST_F(Kernels, AMountWithoutChangesDoesNotWaitForTheMastersAtItsEnd) {
   start(settings());
-  cluster_->master().pause();
+  cluster_->pause_masters();
   cluster_->simulator().run_for(12s);
   const auto listed = begin(1, kernel(1).list("/"));
   cluster_->simulator().run_for(2s);

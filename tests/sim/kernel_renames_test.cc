@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <string>
 
+#include "tests/sim/late_followers.h"
 #include "tests/sim/two_kernels.h"
 
 namespace cairn {
@@ -97,6 +98,7 @@ TEST_P(RacingRenames, ALinkOntoTheNewNameGetsNoEstale) {
 }
 
 TEST_P(RacingRenames, OtherCallsFindTheNewName) {
+  make_followers_late(*cluster_);
   for (int round = 0; round < kRounds; ++round) {
     choose_names(round);
     create(from_);

@@ -72,9 +72,9 @@ TEST_P(SignalledCalls, ARenameLeavesTheErrorToTheNextOne) {
 TEST_P(SignalledCalls, ATruncationLeavesNoOldPages) {
   cluster_->simulator().run_for(2s);
   EXPECT_EQ("synced", read(0, file_));
-  cluster_->master().pause();
+  cluster_->pause_masters();
   kill_during(kernel(0).truncate("/d/new", 2));
-  cluster_->master().resume();
+  cluster_->resume_masters();
   cluster_->simulator().run_for(1s);
   EXPECT_EQ("sy", read(0, file_, 0, 6));
 }
@@ -102,12 +102,12 @@ TEST_P(SignalledCalls, AnFsyncLeavesTheErrorToTheNextOne) {
 TEST_P(SignalledCalls, AFreeLockIsTakenDespiteATimer) {
   const SimKernel::FilePtr file = open(1, "/d/new");
   const auto signal = std::make_shared<SimKernel::Signal>();
-  cluster_->master().pause();
+  cluster_->pause_masters();
   const auto result = begin(1, kernel(1).set_lock(file, lock_, signal));
   cluster_->simulator().run_for(20ms);
   kernel(1).interrupt(signal);
   cluster_->simulator().run_for(20ms);
-  cluster_->master().resume();
+  cluster_->resume_masters();
   cluster_->simulator().run_for(1s);
   EXPECT_EQ(0, *result);
 }

@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "tests/sim/late_followers.h"
 #include "tests/sim/two_kernels.h"
 
 namespace cairn {
@@ -58,7 +59,7 @@ TEST_F(Kernels, ASyncOfTheMountIncludesStores) {
   EXPECT_EQ("new", read(1, open(1, "/file")));
 }
 
-// The page is read and written back while the paused master holds the call up.
+// The page is read and written back while the paused masters hold the call up.
 TEST_F(Kernels, ReservingSpaceKeepsStores) {
   start(settings());
   constexpr uint64_t kSize = kMiB, kStoreAt = kSize / 2;
@@ -67,31 +68,31 @@ TEST_F(Kernels, ReservingSpaceKeepsStores) {
   const SimKernel::FilePtr reserving = open(0, "/x", O_RDWR), mapped = open(0, "/x", O_RDWR);
   (void)read(0, mapped, 0, 1);
   ASSERT_EQ(0, run(0, kernel(0).fstat(mapped)).error);
-  cluster_->master().pause();
+  cluster_->pause_masters();
   const auto reserved = begin(0, kernel(0).allocate(reserving, 0, 2 * kSize));
   cluster_->simulator().run_for(10ms);
   ASSERT_EQ(0, run(0, kernel(0).store(mapped, kStoreAt, "stored")));
   const auto closed = begin(0, kernel(0).close(mapped));
   cluster_->simulator().run_for(10ms);
   ASSERT_FALSE(reserved->has_value());
-  cluster_->master().resume();
+  cluster_->resume_masters();
   ASSERT_TRUE(cluster_->simulator().run_until([&] { return *reserved == 0 && *closed == 0; }, 5s));
   EXPECT_EQ("stored", read(1, theirs, kStoreAt, 6));
 }
 
-// A consumer marks a record while the producer still waits for the master.
+// A consumer marks a record while the producer still waits for the masters.
 TEST_F(Kernels, ASynchronousAppendKeepsStoresIntoItsRecord) {
   start(settings());
   const SimKernel::FilePtr log = open(0, "/x", O_WRONLY | O_CREAT | O_APPEND | O_SYNC), mapped = open(0, "/x", O_RDWR);
   write(0, log, 0, std::string(kSimPageBytes, 'a'));
-  cluster_->master().pause();
+  cluster_->pause_masters();
   const auto appended = begin(0, kernel(0).write(log, 0, "todo"));
   cluster_->simulator().run_for(100ms);
   const auto stored = begin(0, kernel(0).store(mapped, kSimPageBytes, "done"));
   cluster_->simulator().run_for(100ms);
   ASSERT_EQ(0, stored->value_or(-1));
   ASSERT_FALSE(appended->has_value());
-  cluster_->master().resume();
+  cluster_->resume_masters();
   ASSERT_TRUE(cluster_->simulator().run_until([&] { return appended->has_value(); }, 5s));
   ASSERT_EQ(0, run(0, kernel(0).fsync(mapped)));
   EXPECT_EQ("done", read(1, open(1, "/x"), kSimPageBytes));
@@ -163,6 +164,7 @@ TEST_F(Kernels, WhatIsHeldAndNotOpenOutlivesItsName) {
 
 TEST_F(Kernels, TwoMountsSeeWhatTheOtherDoes) {
   start(settings());
+  make_followers_late(*cluster_);
   EXPECT_EQ(0, run(0, kernel(0).mkdir("/d")));
   SimKernel::FilePtr here = open(0, "/d/x");
   write(0, here, 0, "one");
@@ -197,6 +199,7 @@ TEST_F(Kernels, DirectWritesSoonNeedNoNotificationsAfterABackup) {
 // A replaced name may belong to a file that this kernel has never seen, so it will not send a FORGET for it.
 TEST_F(Kernels, WhatTwoMountsReplaceIsFreed) {
   start(settings());
+  make_followers_late(*cluster_);
   std::array<std::shared_ptr<std::optional<int>>, 2> replacing;
   for (size_t i : {0, 1})
     replacing[i] = begin(i, replace_often(&kernel(i), "/" + std::to_string(i), "/latest"));
@@ -223,7 +226,7 @@ TEST_F(Kernels, ARemovalWithoutAnAnswerFreesTheFile) {
   start(settings(), {.request_timeout = 2s});
   EXPECT_EQ(0, run(0, kernel(0).close(open(0, "/x"))));
   cluster_->simulator().run_for(1s);
-  cluster_->simulator().block_one_way(cluster_->master(), cluster_->mount_node(0));
+  cluster_->block_masters_to(cluster_->mount_node(0));
   EXPECT_EQ(EIO, run(0, kernel(0).unlink("/x")));
   EXPECT_EQ(1u, kept());
   cluster_->simulator().unblock_all();
@@ -350,6 +353,7 @@ TEST_F(Kernels, WhatIsCachedCostsNoRequest) {
 
 TEST_F(Kernels, LocksHoldOnBothMounts) {
   start(settings());
+  make_followers_late(*cluster_);
   SimKernel::FilePtr ours = open(0, "/x"), theirs = open(1, "/x");
   using Kind = SimKernel::Lock::Kind;
   for (Kind kind : {Kind::kProcess, Kind::kOpenFile, Kind::kFlock}) {

@@ -64,7 +64,8 @@ class LoadedCluster {
   static constexpr uint64_t kOldBytes = 48 * kMiB;  // a stripe for each server
 
   static SimClusterOptions options_for(const DiskSetup& disks, size_t mounts) {
-    SimClusterOptions options{.mounts = mounts};
+    // The mounts only keep the disks busy: none uses a file that another one changes.
+    SimClusterOptions options{.masters = 1, .mounts = mounts};
     options.server.store.hard_disk = disks.counts_as_hard_disk;
     options.server.store.watched = true;
     options.server.store.cache_limit_bytes = kMiB;

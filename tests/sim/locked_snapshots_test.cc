@@ -91,8 +91,8 @@ class Intruder {
     return cluster_.run<Result<RpcMessage>>(0, call).value_or(Error(ErrorCode::kTimeout));
   }
   template <class Request>
-  Result<typename Method<Request>::Reply> ask(const Request& request, const std::string& address = "master:9400",
-                                              std::string data = {}) {
+  Result<typename Method<Request>::Reply> ask(const Request& request, std::string address = {}, std::string data = {}) {
+    if (address.empty()) address = cluster_.leader_address();
     const Result<RpcMessage> reply = send(address, Method<Request>::kId, encode(request), std::move(data));
     return reply ? decode<typename Method<Request>::Reply>(reply->message) : reply.error();
   }
@@ -152,6 +152,7 @@ class LockedSnapshots : public RepairFixture {
     SimClusterOptions options{.chunkservers = 4, .mounts = 2};
     options.master.snapshot_lock_max = 24h;
     options.master.delete_grace = 1s;
+    options.master.heartbeat = 125ms;  // the scenes mostly wait
     return options;
   }
   void SetUp() override {
@@ -200,7 +201,8 @@ class LockedSnapshots : public RepairFixture {
         Victim now = victim;
         now.session = intruder_.session();
         const bool to_server = method >= 100 && method < 200;
-        (void)intruder_.send(to_server ? victim.grant.replicas[0].address : "master:9400", method, aim(now));
+        (void)intruder_.send(to_server ? victim.grant.replicas[0].address : cluster_.leader_address(), method,
+                             aim(now));
       };
       (one(Method<Request>::kId, [](const Victim& now) { return encode(aimed_at<Request>(now)); }), ...);
     };
@@ -225,7 +227,7 @@ TEST_F(LockedSnapshots, EachMethodOfTheServersIsJudged) {
   add(static_cast<const IntrudersMethods*>(nullptr), false);
   add(static_cast<const ServersMethods*>(nullptr), true);
   judged.insert({kRaftMessageMethod, kRaftQuestionMethod, kJoinGroupMethod});  // only for masters
-  for (const std::string& address : {std::string("master:9400"), to_string(cluster_.chunk_server(0)->address())}) {
+  for (const std::string& address : {cluster_.leader_address(), to_string(cluster_.chunk_server(0)->address())}) {
     for (MethodId id = 1; id < 512; ++id) {
       if (judged.contains(id)) continue;
       EXPECT_TRUE(intruder_.send(address, id, "").failed_with(ErrorCode::kNotSupported)) << id << " at " << address;
@@ -250,13 +252,12 @@ TEST_F(LockedSnapshots, NoRequestAndNoClockChangesOne) {
     victim.grant = live.grant;
     victim.server = live.grant.replicas[turn++ % 3].server;
     send_everything(victim);
-    cluster_.master().shift_wall(365 * 24h);
+    for (size_t i = 0; i < cluster_.masters(); ++i)
+      cluster_.master(i).shift_wall(365 * 24h);
   }
   cluster_.simulator().run_for(120s);
   EXPECT_EQ(read_snapshot(), (TreeState{{"f", "good"}}));
-  EXPECT_EQ(
-      cluster_.master_server()->machine().chunk(live.grant.chunk, ReadMode::kMayBlock).value().redundancy().copies(),
-      3U);
+  EXPECT_EQ(cluster_.machine().chunk(live.grant.chunk, ReadMode::kMayBlock).value().redundancy().copies(), 3U);
   EXPECT_GT(snapshots().at(0).locked_ms, kLockHourMs / 2);
 }
 
@@ -271,13 +272,7 @@ TEST_F(LockedSnapshots, AFalseReportMarksNoCopy) {
   }
   for (int look = 0; look < 100; ++look) {
     cluster_.simulator().run_for(5ms);
-    ASSERT_EQ(cluster_.master_server()
-                  ->machine()
-                  .chunk(victim.grant.chunk, ReadMode::kMayBlock)
-                  .value()
-                  .redundancy()
-                  .copies(),
-              3U);
+    ASSERT_EQ(cluster_.machine().chunk(victim.grant.chunk, ReadMode::kMayBlock).value().redundancy().copies(), 3U);
   }
 }
 
@@ -367,7 +362,7 @@ TEST_F(LockedSnapshots, AFullClusterDoesNotAdviseDeletingWhatALockKeeps) {
   const auto advise = [](const RecordReader& records) -> Result<std::vector<Warning>> {
     return tree_warnings(records, {.nearly_full = true});
   };
-  const std::vector<Warning> advice = cluster_.master_server()->machine().read(ReadMode::kMayBlock, advise).value();
+  const std::vector<Warning> advice = cluster_.machine().read(ReadMode::kMayBlock, advise).value();
   ASSERT_EQ(advice.size(), 1U);
   EXPECT_TRUE(has_code(advice[0], WarningCode::kLocksKeepSpace)) << advice[0].text;
 }
@@ -386,7 +381,7 @@ TEST_F(LockedSnapshots, AWriterElsewhereOnlyNeedsOneVersionBump) {
     return on<void>([&](FS& fs) { return write_synced(fs, file.handle, pattern(5000, 1)); }, 1);
   };
   const auto chunk = [&] {
-    return cluster_.master_server()->machine().layout(file.inode, 0, 1, ReadMode::kMayBlock).value().at(0).chunk;
+    return cluster_.machine().layout(file.inode, 0, 1, ReadMode::kMayBlock).value().at(0).chunk;
   };
   ASSERT_TRUE(rewrite());
   const ChunkRecord before = chunk();
@@ -405,9 +400,9 @@ TEST_F(LockedSnapshots, ALockOnlyGrowsAndEndsInTimeWithALeader) {
   ASSERT_TRUE(change(SnapshotOp{.name = "s"}));
   ASSERT_TRUE(change(SnapshotOp{.name = "s", .lock_ms = 100'000, .lock_only = true}));
   ASSERT_TRUE(change(SnapshotOp{.name = "s", .lock_ms = 1000, .lock_only = true}));
-  cluster_.master().crash(Crash::kPower);
+  cluster_.crash_masters(Crash::kPower);
   cluster_.simulator().run_for(200s);
-  cluster_.start_master();
+  cluster_.start_masters();
   cluster_.simulator().run_for(50s);
   EXPECT_TRUE(change(SnapshotOp{.name = "s", .remove = true}).failed_with(ErrorCode::kPermission));
   cluster_.simulator().run_for(60s);
@@ -449,7 +444,7 @@ TEST_F(LockedSnapshots, SkippedSnapshotsAreAWarning) {
   ASSERT_TRUE(change(SetTreeOp{.schedule = Schedule()}));
   cluster_.simulator().run_for(730s);
   cluster_.simulator().run_for(
-      Duration(60s - std::chrono::nanoseconds(cluster_.master().clock().wall().ns) % 60s + 1s));
+      Duration(60s - std::chrono::nanoseconds(cluster_.leader().clock().wall().ns) % 60s + 1s));
   ASSERT_TRUE(change(set));
   EXPECT_EQ(warnings_of_weakness(), 1U);
   cluster_.simulator().run_for(60s);
@@ -459,7 +454,7 @@ TEST_F(LockedSnapshots, SkippedSnapshotsAreAWarning) {
 TEST_F(LockedSnapshots, UnlockingTooEarlyDoesNotLeaveSnapshotsToTheIntrudersRules) {
   ASSERT_TRUE(change(SetTreeOp{.schedule = Schedule{.every_ms = 1000, .lock_ms = kLockHourMs}}));
   cluster_.simulator().run_for(1s);
-  const UnlockSnapshotsRequest unlock{.path = "/", .since = cluster_.master().clock().wall().ns};
+  const UnlockSnapshotsRequest unlock{.path = "/", .since = cluster_.leader().clock().wall().ns};
   cluster_.simulator().run_for(3s);
   EXPECT_EQ(intruder_.ask(unlock).value().directories, 0U) << "the owner's schedule goes on";
   cluster_.simulator().run_for(10s);
@@ -472,7 +467,7 @@ TEST_F(LockedSnapshots, UnlockingTooEarlyDoesNotLeaveSnapshotsToTheIntrudersRule
 TEST_F(LockedSnapshots, UnlockingSinceATimeSparesEarlierLocksAndStopsTheSchedule) {
   ASSERT_TRUE(change(SnapshotOp{.name = "s", .lock_ms = kLockHourMs}));
   cluster_.simulator().run_for(1s);
-  const int64_t attack = cluster_.master().clock().wall().ns;
+  const int64_t attack = cluster_.leader().clock().wall().ns;
   ASSERT_TRUE(change(SetTreeOp{.schedule = Schedule{.every_ms = 1000, .lock_ms = kLockHourMs}}));
   ASSERT_TRUE(change(SnapshotOp{.name = "garbage", .lock_ms = kLockHourMs}));
   ASSERT_TRUE(change(SnapshotOp{.name = "s", .lock_ms = 2 * kLockHourMs, .lock_only = true}));

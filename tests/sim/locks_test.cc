@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/sim/late_followers.h"
 #include "tests/support/repetitions.h"
 #include "tests/support/sim_cluster.h"
 
@@ -99,6 +100,7 @@ class Locks : public testing::Test {
 };
 
 TEST_F(Locks, ExcludeAcrossMountsInBothWorlds) {
+  make_followers_late(cluster_);
   EXPECT_TRUE(got(0, posix(1, kExclusive, 0, 9)));
   EXPECT_TRUE(refused(1, posix(1, kShared, 9, 9)));
   EXPECT_TRUE(got(1, posix(1, kExclusive, 10, 19)));
@@ -162,6 +164,7 @@ TEST_F(Locks, WhatIsDecidedHereTheOtherFinds) {
 }
 
 TEST_F(Locks, WhoWaitsGetsItWhenTheOtherLetsGo) {
+  make_followers_late(cluster_);
   for (int i = 0; i < 8; ++i)
     ASSERT_TRUE(got(0, posix(1, kExclusive)));
   auto attempt = wait_for(1, posix(1, kExclusive));
@@ -263,6 +266,7 @@ TEST_F(LocalLocks, ADeadlockIsFound) {
 }
 
 TEST_F(Locks, AWaitThatIsGivenUpLeavesWhatWasThere) {
+  make_followers_late(cluster_);
   ASSERT_TRUE(got(0, posix(1, kShared, 0, 9)));
   ASSERT_TRUE(got(1, posix(1, kShared, 5, 14)));
   auto attempt = wait_for(0, posix(1, kExclusive, 0, 20));
@@ -413,9 +417,9 @@ class LocksWithJournals : public Locks {
   LocksWithJournals() : Locks({.mounts = 2, .client = {.names_local = true}}) {}
 };
 
-// The mount reports earlier changes to a file without a name to a restarted master, before the other mount has reported
+// The mount reports earlier changes to a file without a name to restarted masters, before the other mount has reported
 // that it has the file open. Found by seed 7511377 with --kernel --names.
-TEST_F(LocksWithJournals, WhatWasUnlockedHereIsFreeAfterARestartOfTheMaster) {
+TEST_F(LocksWithJournals, WhatWasUnlockedHereIsFreeAfterARestartOfTheMasters) {
   ASSERT_TRUE(got(0, posix(1, kExclusive)));
   auto write = [this](FS& fs) { return fs.write(handles_[0], 0, Buffer::copy_of("content")); };
   ASSERT_TRUE(*cluster_.run<Result<void>>(0, write));
@@ -426,9 +430,9 @@ TEST_F(LocksWithJournals, WhatWasUnlockedHereIsFreeAfterARestartOfTheMaster) {
   ASSERT_TRUE(got(0, posix(1, kUnlock)));
   ASSERT_EQ(requests(0), before) << "decided there";
   cluster_.run<bool>(0, [&](FS& fs) { return close(&fs, handles_[0]); });
-  cluster_.master().crash(Crash::kProcess);
-  cluster_.simulator().block(cluster_.mount_node(1), cluster_.master());
-  cluster_.start_master();
+  cluster_.crash_masters(Crash::kProcess);
+  cluster_.block_masters(cluster_.mount_node(1));
+  cluster_.start_masters();
   cluster_.simulator().run_for(3s);
   cluster_.simulator().unblock_all();
   EXPECT_TRUE(got(1, posix(1, kExclusive)));
@@ -436,7 +440,6 @@ TEST_F(LocksWithJournals, WhatWasUnlockedHereIsFreeAfterARestartOfTheMaster) {
 
 class GroupLocks : public Locks {
  protected:
-  GroupLocks() : Locks({.masters = 3, .mounts = 2}) {}
   void kill_leader() {
     std::optional<size_t> leader = cluster_.leading_master();
     ASSERT_TRUE(leader);
@@ -481,8 +484,9 @@ class Storm {
   Storm(uint64_t seed, size_t masters)
       : cluster_(seed, {.masters = masters, .mounts = 3}), random_(make_seeded_random(seed)) {}
 
-  bool start() {
+  bool start(bool has_late_followers) {
     if (!cluster_.start()) return false;
+    if (has_late_followers) make_followers_late(cluster_);
     auto made = cluster_.run<Result<Entry>>(0, [](FS& fs) { return fs.create(kRootInode, "f", 0644, {}); });
     if (!made || !*made) return false;
     file_ = (*made)->attributes.inode;
@@ -581,8 +585,7 @@ class Storm {
       case 2:
         if (away_since_[mount] != TimePoint{}) break;
         away_since_[mount] = now;
-        for (size_t i = 0; i < cluster_.masters(); ++i)
-          cluster_.simulator().block(node, cluster_.master(i));
+        cluster_.block_masters(node);
         break;
       case 3:
         repair();
@@ -642,7 +645,7 @@ INSTANTIATE_TEST_SUITE_P(Locks, Exclusion, testing::Range<uint64_t>(1, repetitio
 
 TEST_P(Exclusion, HoldsWhateverHappens) {
   Storm storm(GetParam(), GetParam() % 2 == 0 ? 1 : 3);
-  ASSERT_TRUE(storm.start());
+  ASSERT_TRUE(storm.start(/*has_late_followers=*/GetParam() % 4 == 1));
   storm.run(sampled(8s, 30s));
   EXPECT_EQ(storm.wrong(), "");
   EXPECT_GT(storm.rounds(), sampled(13u, 50u));

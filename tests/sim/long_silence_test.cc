@@ -68,7 +68,7 @@ class LongSilence : public Kernels, public testing::WithParamInterface<LongAbsen
     returns_at_ = simulator().now() + silence;
     SimNode& node = cluster_->mount_node(0);
     if (GetParam().how == Absence::kAsleep) node.pause();
-    if (GetParam().how == Absence::kCutOff) simulator().block(node, cluster_->master());
+    if (GetParam().how == Absence::kCutOff) cluster_->block_masters(node);
     if (GetParam().how == Absence::kWithoutProcess) {
       dies_for_ = silence + 1s;
       (void)begin(0, kernel(0).stat("/absent"));  // a process dies only at a message
@@ -79,8 +79,7 @@ class LongSilence : public Kernels, public testing::WithParamInterface<LongAbsen
   void end_silence() {
     if (GetParam().with_election) {
       simulator().run_for(2s);  // until the other mount has nothing to send, which could need the silent one's report
-      cluster_->master().crash(Crash::kProcess);
-      cluster_->start_master();
+      cluster_->restart_leader(Crash::kProcess);
     }
     simulator().run_for(returns_at_ - simulator().now());
     simulator().unblock_all();
@@ -149,7 +148,8 @@ TEST_P(LongSilence, AnOpenThatOvertakesTheRecallFindsNoOldPages) {
   fall_silent(20s);
   put(1, "/written", "new");
   end_silence();
-  cluster_->master().disks().at(0).hang_until(simulator().now() + 500ms);  // recalls follow a logged renewal
+  for (size_t i = 0; i < cluster_->masters(); ++i)  // recalls follow a logged renewal
+    cluster_->master(i).disks().at(0).hang_until(simulator().now() + 500ms);
   const Sys<FilePtr> file = run(0, kernel(0).open_held(held.value, O_RDONLY));
   ASSERT_EQ(0, file.error);
   EXPECT_EQ("new", read(0, file.value, 0, 3));
@@ -159,7 +159,7 @@ TEST_P(LongSilence, AWriteThatWaitedForItsLeaseSucceeds) {
   put(1, "/file", "old");
   const FilePtr file = open(0, "/file", O_RDWR);
   EXPECT_EQ("old", read(0, file));
-  simulator().block(cluster_->mount_node(0), cluster_->master());
+  cluster_->block_masters(cluster_->mount_node(0));
   const auto written = begin(0, kernel(0).write(file, 0, "f"));
   simulator().run_for(10ms);
   fall_silent(20s);

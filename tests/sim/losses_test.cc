@@ -146,7 +146,7 @@ class EveryLoss : public testing::TestWithParam<bool> {
   void break_lock(const OpenFile& file) {
     EXPECT_EQ(lock(file, kWholeFile), '.');
     const BreakLocksRequest request{.inode = file.inode};
-    const Address master = cluster_->addresses().front();
+    const Address master = *parse_address(cluster_->leader_address());
     EXPECT_EQ(run([&](FS&) { return ask_server(cluster_->mount_node(1), master, request); }, 1), '.');
   }
   void maybe_replace_process() {

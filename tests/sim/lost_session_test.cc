@@ -289,7 +289,7 @@ class LostLock : public testing::TestWithParam<WaitingChange> {
       return text;
     };
     ASSERT_EQ(content(), "");  // this ends the exclusive lease
-    cluster.simulator().block(cluster.mount_node(0), cluster.master(0));
+    cluster.block_masters(cluster.mount_node(0));
     cluster.simulator().run_for(silence);
     std::optional<int> error;
     cluster.mount_node(0).spawn(change(cluster.file_system(0), source, file, &error));

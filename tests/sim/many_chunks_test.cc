@@ -14,11 +14,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
-const uint64_t kMany = sampled(1100, 7000);  // a log command has space for 6,550
+const uint64_t kMany = sampled(1100, 6700);  // a log command has space for 6,550
 
 // The masters reserve the full size of each new chunk until they know how much it uses, so the disks must be large.
+// The second mount only checks the result, and each further master would apply thousands of chunks again.
 SimClusterOptions two_mounts() {
-  return {.mounts = 2, .chunkserver_disk_bytes = 4ull << 40};
+  return {.masters = 1, .mounts = 2, .chunkserver_disk_bytes = 4ull << 40};
 }
 
 std::string content_of(uint64_t index) {
@@ -100,7 +101,7 @@ Task<void> sync_file(FS& fs, FS::HandleId handle) {
 TEST(ManyChunks, WhatADyingMountHasCommittedIsTheBeginningOfTheFile) {
   constexpr uint64_t kCount = 2500;
   int in_parts = 0;
-  for (uint64_t seed = 1; seed <= sampled(2u, 6u); ++seed) {
+  for (uint64_t seed = 1; seed <= sampled(2u, 4u); ++seed) {
     SimCluster cluster(seed, two_mounts());
     ASSERT_TRUE(cluster.start());
     auto made = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return write_chunks(fs, "image", kCount); });

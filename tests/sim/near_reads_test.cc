@@ -43,13 +43,11 @@ class NearCopies : public testing::Test {
     std::string mount_domain;
     std::optional<size_t> mounts_beside;  // the chunkserver on their machine
     size_t readers = 1;
-    size_t masters = 1;
     bool reads_near = true;
     uint64_t file_bytes = 2 * kStripeBytes;
   };
   void start(const Setup& setup) {
-    cluster_.emplace(5, SimClusterOptions{.masters = setup.masters,
-                                          .chunkservers = setup.server_domains.size(),
+    cluster_.emplace(5, SimClusterOptions{.chunkservers = setup.server_domains.size(),
                                           .mounts = setup.readers + 1,
                                           .simulator = {.window_bytes = 8 * kMiB, .delays_some = false},
                                           .domains = setup.server_domains,
@@ -178,8 +176,8 @@ TEST_F(NearCopies, BeginTheChainOfAnotherWriter) {
 }
 
 TEST_F(NearCopies, AreKnownToANewLeader) {
-  start({.mounts_beside = 2, .masters = 3});
-  cluster().master(cluster().leading_master().value_or(0)).crash(Crash::kProcess);
+  start({.mounts_beside = 2});
+  cluster().leader().crash(Crash::kProcess);
   sim().run_for(10s);
   read_three_times();
   EXPECT_GE(share_of(2), 0.95);

@@ -75,7 +75,7 @@ class OldServerDisk : public EndToEnd {
   void reset_disk_unnoticed() {
     reset_disk();
     ASSERT_TRUE(cluster_.simulator().run_until([this] { return cluster_.registered_servers() == 3; }, 10s));
-    cluster_.simulator().block(cluster_.master(), cluster_.server(0));
+    cluster_.block_masters(cluster_.server(0));
   }
   void stop_other_servers() {
     cluster_.server(1).crash(Crash::kProcess);
@@ -136,7 +136,7 @@ TEST_F(OldServerDisk, TheNextWriterOfAReleasedChunkDoesNotBuildOnOldData) {
 
 // The master has never heard of the overwrites, and the other servers lose power.
 TEST_F(OldServerDisk, TheRecoveryOfADeadWriterKeepsWhatItHasSynced) {
-  cluster_.simulator().block(cluster_.mount_node(0), cluster_.master());
+  cluster_.block_masters(cluster_.mount_node(0));
   write_all('n');
   cluster_.mount_node(0).crash(Crash::kProcess);
   for (const size_t server : {1, 2}) {

@@ -175,16 +175,15 @@ TEST_F(OneOpenFile, NobodyReadsWhatADeadWriterLeftBeforeItIsRecovered) {
   SimCluster cluster(12, {.mounts = 2});
   ASSERT_TRUE(cluster.start());
   die_with_a_write_on_one_replica(cluster);
-  // The master cannot recover chunks while it reaches no chunkserver.
+  // The masters cannot recover chunks while they reach no chunkserver.
   for (size_t i = 0; i < cluster.servers(); ++i)
-    cluster.simulator().block(cluster.master(), cluster.server(i));
+    cluster.block_masters(cluster.server(i));
   cluster.simulator().run_for(12s);  // the session has ended
   auto read = std::make_shared<std::optional<Result<Payload>>>();
   cluster.mount_node(1).spawn(read_into(cluster.file_system(1), read));
   cluster.simulator().run_for(3s);
   EXPECT_FALSE(read->has_value()) << "read before it was recovered";
-  for (size_t i = 0; i < cluster.servers(); ++i)
-    cluster.simulator().unblock(cluster.master(), cluster.server(i));
+  cluster.simulator().unblock_all();
   ASSERT_TRUE(cluster.simulator().run_until([&] { return read->has_value(); }, 60s));
   ASSERT_TRUE(**read) << (**read).error().message();
   EXPECT_TRUE(text_of(***read) == new_.view());

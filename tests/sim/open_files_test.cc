@@ -115,7 +115,7 @@ TEST(OpenInANewSession, IsClosedAlthoughItsRequestGotNoAnswer) {
   cluster.simulator().run_for(5s);
   ASSERT_TRUE(cluster.run<Result<void>>(1, [](FS& fs) { return fs.unlink(kRootInode, "file"); }).value());
   cluster.simulator().run_for(5s);
-  EXPECT_TRUE(cluster.master_server()->machine().orphan_holders(file, ReadMode::kMayBlock)->empty());
+  EXPECT_TRUE(cluster.machine().orphan_holders(file, ReadMode::kMayBlock)->empty());
 }
 
 TEST(OpenForReading, BringsTheLayoutSoThatTheFirstReadNeedsNoMaster) {
@@ -133,9 +133,9 @@ TEST(OpenForReading, BringsTheLayoutSoThatTheFirstReadNeedsNoMaster) {
       cluster.run<Result<FileSystem::Opened>>(1, [&](FileSystem& fs) { return fs.open(made.inode, {.read = true}); });
   ASSERT_TRUE(opened && *opened);
   cluster.simulator().run_for(10ms);
-  cluster.master().pause();
+  cluster.pause_masters();
   auto read = cluster.run<Result<Payload>>(1, [&](FileSystem& fs) { return fs.read((*opened)->handle, 0, 4); }, 100ms);
-  cluster.master().resume();
+  cluster.resume_masters();
   ASSERT_TRUE(read && *read);
   EXPECT_EQ(flatten(**read).view(), "text");
 }

@@ -70,12 +70,12 @@ TEST(OwnChanges, ACommitThatBeginsDuringARecallIsAccepted) {
   cluster.mount_node(1).spawn([](FS& fs, InodeId inode) -> Task<void> { (void)co_await fs.get_attributes(inode); }(
                                                             *cluster.file_system(1), file.inode));
   ASSERT_TRUE(next("cairn_client_recalls_total"));
-  cluster.master(0).pause();
+  cluster.pause_masters();
   ASSERT_TRUE(next("cairn_client_journal_changes_total"));
-  cluster.master(0).resume();
+  cluster.resume_masters();
   simulator.run_for(1s);
   EXPECT_TRUE(*cluster.run<Result<void>>(0, [&](FS& fs) { return fs.fsync(file.handle, false); }));
-  EXPECT_EQ(cluster.master(0).metrics().counter("cairn_master_journal_refused_total", "").value(), 0);
+  EXPECT_EQ(cluster.leader().metrics().counter("cairn_master_journal_refused_total", "").value(), 0);
 }
 
 class FewRequests : public ::testing::Test {

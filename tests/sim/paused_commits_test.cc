@@ -60,7 +60,7 @@ void clone_each_others_files(bool is_mapped) {
   }
   ASSERT_TRUE(cluster.simulator().run_until([&] { return *done[0] && *done[1]; }, 600s));
   EXPECT_GT(**done[0] + **done[1], 0);
-  EXPECT_EQ(cluster.master().metrics().counter("cairn_master_sessions_fenced_total", "").value(), 0);
+  EXPECT_EQ(cluster.leader().metrics().counter("cairn_master_sessions_fenced_total", "").value(), 0);
 }
 
 TEST(PausedCommits, TwoMountsThatCloneEachOthersMappedFilesKeepTheirSessions) {

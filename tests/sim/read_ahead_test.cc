@@ -51,11 +51,11 @@ class ReadAheadTest : public testing::Test {
     cluster_.simulator().run_for(100ms);
   }
   bool reads_without_servers(size_t file) {
-    cluster_.master().pause();
+    cluster_.pause_masters();
     for (size_t i = 0; i < cluster_.servers(); ++i)
       cluster_.server(i).pause();
     const bool answered = read(file, 50ms) == text_of(file);
-    cluster_.master().resume();
+    cluster_.resume_masters();
     for (size_t i = 0; i < cluster_.servers(); ++i)
       cluster_.server(i).resume();
     cluster_.simulator().run_for(1s);
@@ -106,7 +106,7 @@ TEST_F(ReadAheadTest, AFetchedFileThatIsRemovedIsDeleted) {
 
 TEST_F(ReadAheadTest, FetchesDoNotDelayAnUnmountWithoutMasters) {
   read_first(5);
-  cluster_.master().crash(Crash::kPower);
+  cluster_.crash_masters(Crash::kPower);
   for (size_t i = 5; i < 8; ++i)
     ASSERT_EQ(read(i, 50ms), text_of(i));
   const TimePoint deadline = cluster_.mount_node(kReader).clock().now() + 1s;

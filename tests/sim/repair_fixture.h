@@ -76,7 +76,7 @@ class RepairFixture : public testing::Test {
   }
   // Number of chunks with fewer than `goal` current copies on running servers.
   size_t short_of(SimCluster& cluster, uint8_t goal) {
-    Result<std::vector<ChunkEntry>> chunks = cluster.master_server()->machine().chunks(ChunkId{}, 10'000);
+    Result<std::vector<ChunkEntry>> chunks = cluster.machine().chunks(ChunkId{}, 10'000);
     size_t count = 0;
     for (const ChunkEntry& entry : chunks ? *chunks : std::vector<ChunkEntry>()) {
       if (entry.chunk.refs == 0 || entry.chunk.goal != goal) continue;

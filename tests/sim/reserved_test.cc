@@ -76,8 +76,8 @@ TEST_F(Reserved, RoomIsPromisedOnce) {
 
 TEST_F(Reserved, ANewLeaderWaitsForTheSpaceOfItsChunkservers) {
   pause_servers_for(std::chrono::seconds(8));
-  cluster.master().crash(Crash::kProcess);
-  cluster.start_master();
+  cluster.crash_masters(Crash::kProcess);  // all, so that none remembers an earlier report
+  cluster.start_masters();
   EXPECT_TRUE(change(FS::RangeChange::kAllocate, 0, kGiB, false));
 }
 

@@ -86,10 +86,10 @@ Task<void> work(SimKernel* kernel, SimKernel* other, bool* done) {
 }
 
 // The process dies at point `fatal`; 0: never. Returns the number of points.
-uint64_t run(bool names_local, uint64_t fatal) {
+uint64_t run(size_t masters, bool names_local, uint64_t fatal) {
   std::unique_ptr<SimWatchdog> watchdog;
   std::array<SimKernel*, 2> kernels{};
-  SimClusterOptions options{.chunkservers = 2, .mounts = 2, .kernels = true};
+  SimClusterOptions options{.masters = masters, .chunkservers = 2, .mounts = 2, .kernels = true};
   options.client.names_local = names_local;
   options.before_mount = [&](size_t mount, ClientOptions& client) {
     if (mount == 0) watchdog->prepare(client);
@@ -119,16 +119,26 @@ uint64_t run(bool names_local, uint64_t fatal) {
   return points;
 }
 
-class Restart : public testing::TestWithParam<bool> {};
-
-TEST_P(Restart, ProgramDoesNotNoticeADeathAtAnyMessage) {
-  set_log_level(LogLevel::kOff);
-  const uint64_t points = run(GetParam(), 0);
-  ASSERT_GT(points, 200U);
-  for (uint64_t fatal = 1; fatal <= points && !HasFailure(); fatal += sampled(7u, 1u)) {
-    SCOPED_TRACE("point " + std::to_string(fatal) + " of " + std::to_string(points));
-    run(GetParam(), fatal);
+class Restart : public testing::TestWithParam<bool> {
+ protected:
+  static void die_at_points(size_t masters, uint64_t step) {
+    set_log_level(LogLevel::kOff);
+    const uint64_t points = run(masters, GetParam(), 0);
+    ASSERT_GT(points, 200U);
+    for (uint64_t fatal = 1; fatal <= points && !HasFailure(); fatal += step) {
+      SCOPED_TRACE("point " + std::to_string(fatal) + " of " + std::to_string(points));
+      run(masters, GetParam(), fatal);
+    }
   }
+};
+
+// Each point needs a new cluster, and one with a single master is cheaper.
+TEST_P(Restart, ProgramDoesNotNoticeADeathAtAnyMessage) {
+  die_at_points(1, sampled(7, 1));
+}
+
+TEST_P(Restart, ProgramDoesNotNoticeADeathWithThreeMasters) {
+  die_at_points(3, sampled(77, 11));
 }
 
 INSTANTIATE_TEST_SUITE_P(NamesLocal, Restart, testing::Bool());

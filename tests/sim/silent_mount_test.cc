@@ -35,7 +35,7 @@ class SilentMount : public FullCluster {
     pass(12s);
     ASSERT_TRUE(lives());
   }
-  const Machine& machine() { return cluster_->master_server()->machine(); }
+  const Machine& machine() { return cluster_->machine(); }
   bool lives() { return machine().session(session_).has_value(); }
 
   std::optional<SimCluster> cluster_;
@@ -107,7 +107,7 @@ TEST_F(SilentMount, DelaysADrainForFiveMinutes) {
   const auto granted = std::ranges::find_if(open, [](const ChunkEntry& entry) { return entry.chunk.refs == 0; });
   ASSERT_NE(granted, open.end());
   const ServerId drained = granted->chunk.replicas.front().server;
-  ask(*cluster_, "master:9400", CareForServerRequest{.server = drained, .care = ServerCare::kDrain});
+  ask(*cluster_, cluster_->leader_address(), CareForServerRequest{.server = drained, .care = ServerCare::kDrain});
   pass(270s);
   EXPECT_TRUE(lives());
   pass(35s);
@@ -120,8 +120,7 @@ TEST_F(SilentMount, KeepsItsOpenChunkAndItsUnsyncedDataThroughAnElection) {
   const OpenFile file = write_open_file(100);
   ASSERT_TRUE(on<void>(1, [&](FS& fs) { return fs.write(file.handle, 100, Buffer::copy_of("late")); }));
   fall_silent();
-  cluster_->master().crash(Crash::kProcess);
-  cluster_->start_master();
+  cluster_->restart_leader(Crash::kProcess);
   pass(90s);
   EXPECT_EQ(machine().layout(file.inode, 0, 1, ReadMode::kMayBlock).value().at(0).chunk.state, ChunkState::kOpen);
   cluster_->mount_node(1).resume();

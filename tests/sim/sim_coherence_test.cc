@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -12,6 +13,7 @@
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 #include "tests/sim/keep_result.h"
+#include "tests/sim/late_followers.h"
 #include "tests/support/sim_cluster.h"
 
 namespace cairn {
@@ -122,12 +124,17 @@ class Coherence : public testing::Test {
   bool started_ = false;
 };
 
-class BothWays : public Coherence, public testing::WithParamInterface<size_t> {
+// The parameters: the mount that makes the changes, and whether the followers are late.
+class BothWays : public Coherence, public testing::WithParamInterface<std::tuple<size_t, bool>> {
  protected:
-  size_t here() const { return GetParam(); }
-  size_t there() const { return 1 - GetParam(); }
+  void SetUp() override {
+    Coherence::SetUp();
+    if (std::get<1>(GetParam())) make_followers_late(cluster_);
+  }
+  size_t here() const { return std::get<0>(GetParam()); }
+  size_t there() const { return 1 - here(); }
 };
-INSTANTIATE_TEST_SUITE_P(Coherence, BothWays, testing::Values(0u, 1u));
+INSTANTIATE_TEST_SUITE_P(Coherence, BothWays, testing::Combine(testing::Values<size_t>(0, 1), testing::Bool()));
 
 TEST_P(BothWays, Names) {
   InodeId d = make_directory(0, "d");
@@ -222,6 +229,7 @@ TEST_P(BothWays, DataAndSizes) {
 }
 
 TEST_F(Coherence, AppendsFromTwoMountsFollowOneAnother) {
+  make_followers_late(cluster_);
   InodeId file;
   FS::HandleId handles[2];
   handles[0] = create(0, "log", &file);
@@ -504,7 +512,7 @@ TEST_F(CoherenceWithoutGrace, AnFsyncEndsWithItsSession) {
   cluster_.simulator().run_for(1s);
   ours = open(0, file);
   write(0, ours, 0, "after");
-  cluster_.simulator().block(cluster_.mount_node(0), cluster_.master(0));
+  cluster_.block_masters(cluster_.mount_node(0));
   std::optional<Result<void>> synced;
   cluster_.mount_node(0).spawn([](FS& fs, FS::HandleId handle, std::optional<Result<void>>* out) -> Task<void> {
     Result<void> done = co_await fs.fsync(handle, false);
@@ -536,6 +544,7 @@ TEST_F(Coherence, WhatIsOpenIsReadAsItIsAfterARename) {
 // The seal after a last close, and changes of times, wait at the master for changes by other mounts, which recall
 // leases from this mount.
 TEST_F(Coherence, ARecallDoesNotWaitForWhatWaitsForIt) {
+  make_followers_late(cluster_);
   for (Duration wait = 0ms; wait < 40ms; wait += 1ms) {
     std::string name = "f" + std::to_string(wait.count());
     InodeId file;

@@ -58,7 +58,7 @@ class SlowLink : public RepairFixture {
     EXPECT_LE(link.carried_bytes - before, bytes * 11 / 10);
   }
   void expect_no_replica_failed() {
-    const Result<std::vector<ChunkEntry>> chunks = cluster_->master_server()->machine().chunks(ChunkId{}, 10'000);
+    const Result<std::vector<ChunkEntry>> chunks = cluster_->machine().chunks(ChunkId{}, 10'000);
     for (const ChunkEntry& entry : *chunks)
       EXPECT_EQ(entry.chunk.version, 1u);
   }
@@ -140,7 +140,7 @@ TEST_F(SlowLink, LetsSmallCallsThrough) {
 }
 
 TEST_F(SlowLink, LetsProgramsReadAndSyncAFileThatKeepsGrowing) {
-  start();
+  start({.masters = 1, .chunkservers = 4, .mounts = 2});  // only the first mount is used
   limit(node(), 10);
   begin_writers(1, 16 * kMiB);
   sim().run_for(2s);

@@ -69,7 +69,7 @@ class SnapshotScope : public testing::Test {
     auto ask = [&](FS& fs) { return ask_about_trees(fs, top, TreeInfoRequest{}); };
     return on<TreeInfoReply>(0, ask).value().snapshots.size();
   }
-  const Machine& machine() { return cluster_.master_server()->machine(); }
+  const Machine& machine() { return cluster_.machine(); }
   ChunkRecord chunk_of(OpenFile file) {
     return machine().layout(file.inode, 0, 1, ReadMode::kMayBlock).value().at(0).chunk;
   }

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "tests/sim/late_followers.h"
 #include "tests/sim/sim_files.h"
 #include "tests/sim/sleep_on.h"
 #include "tests/sim/tree_model.h"
@@ -70,8 +71,8 @@ Task<void> keep_streaming(World* world, FS* fs, HandleId handle, std::shared_ptr
 // A cluster with three mounts, and the directory "t".
 class Trees : public testing::Test {
  protected:
-  void start(size_t masters = 1, uint64_t seed = 1) {
-    const SimClusterOptions options{.masters = masters, .mounts = 3, .client = {.names_local = with_journals_}};
+  void start(uint64_t seed = 1) {
+    const SimClusterOptions options{.masters = masters_, .mounts = 3, .client = {.names_local = with_journals_}};
     cluster_ = std::make_unique<SimCluster>(seed, options);
     ASSERT_TRUE(cluster_->start());
     top_ = on<Entry>(0, [](FS& fs) { return fs.make_directory(kRootInode, "t", 0755, {}); })->attributes.inode;
@@ -120,10 +121,11 @@ class Trees : public testing::Test {
   }
   uint64_t chunks_after(Duration time) {
     simulator().run_for(time);
-    return cluster_->master_server()->machine().counters().chunks;
+    return cluster_->machine().counters().chunks;
   }
   Simulator& simulator() { return cluster_->simulator(); }
 
+  size_t masters_ = 3;
   bool with_journals_ = false;  // only then do mounts change inodes themselves, and leave syncs unreported
   std::unique_ptr<SimCluster> cluster_;
   InodeId top_;
@@ -131,6 +133,7 @@ class Trees : public testing::Test {
 
 TEST_F(Trees, ASnapshotHasUnsyncedDataOfAllMountsAndNothingLater) {
   start();
+  make_followers_late(*cluster_);
   const Result<HandleId> open = write_unsynced(1, "a", "first");
   ASSERT_TRUE(open && write_unsynced(2, "b", "second"));
   change(SnapshotOp{.name = "s"});
@@ -148,7 +151,7 @@ TEST_F(Trees, AFreezeDoesNotWaitForTheQueueOfAFastWriter) {
     node.spawn(keep_streaming(&node, cluster_->file_system(1), *write_unsynced(1, name, "x"), written));
   cluster_->simulator().run_for(300ms);
   change(SnapshotOp{.name = "s"});
-  const std::string metrics = cluster_->master().metrics().render(), name = "cairn_master_freeze_seconds_sum ";
+  const std::string metrics = cluster_->leader().metrics().render(), name = "cairn_master_freeze_seconds_sum ";
   EXPECT_LT(std::stod(metrics.substr(metrics.find(name) + name.size())), 0.1);
   const uint64_t before = *written;
   cluster_->simulator().run_for(300ms);
@@ -205,11 +208,11 @@ TEST_F(Trees, AUserWithoutTheRightCannotFreezeTheMounts) {
 
 TEST_F(Trees, TheLeaderMayDieAtAnyMomentOfASnapshot) {
   for (Duration delay = 0ms; delay < 40ms; delay += 2ms) {
-    start(3, static_cast<uint64_t>(delay.count()));
+    start(static_cast<uint64_t>(delay.count()));
     ASSERT_TRUE(write_unsynced(1, "a", "before"));
     const auto made = begin_change(SnapshotOp{.name = "s"});
     simulator().run_for(delay);
-    cluster_->master(*cluster_->leading_master()).crash(Crash::kPower);
+    cluster_->leader().crash(Crash::kPower);
     simulator().run_until([&] { return made->has_value(); }, 30s);
     ASSERT_EQ(*made, true) << delay.count();
     ASSERT_TRUE(write(1, "b", "after", 5s)) << "the mount stayed frozen";
@@ -227,7 +230,7 @@ TEST_F(Trees, AMountThatIsJustStartingIsNotTakenForAnOlderOne) {
   change(SnapshotOp{.name = "first"});
   cluster_->mount_node(1).crash(Crash::kProcess);
   simulator().run_for(15s);
-  const Machine& machine = cluster_->master_server()->machine();
+  const Machine& machine = cluster_->machine();
   const SessionId next{machine.counters().next_session};
   cluster_->start_mount(1);
   ASSERT_TRUE(simulator().run_until([&] { return machine.session(next).has_value(); }, 5s));
@@ -237,17 +240,17 @@ TEST_F(Trees, AMountThatIsJustStartingIsNotTakenForAnOlderOne) {
 // A master of 0.3.0 would ignore the new fields of the snapshot, but stops at UpgradeTrees.
 TEST_F(Trees, AreUpgradedBeforeTheirFirstSnapshot) {
   start();
-  EXPECT_FALSE(cluster_->master_server()->machine().counters().trees.upgraded);
+  EXPECT_FALSE(cluster_->machine().counters().trees.upgraded);
   change(SnapshotOp{.name = "s"});
-  EXPECT_TRUE(cluster_->master_server()->machine().counters().trees.upgraded);
+  EXPECT_TRUE(cluster_->machine().counters().trees.upgraded);
 }
 
 TEST_F(Trees, ANewLeaderContinuesASchedule) {
-  start(3);
+  start();
   change(SetTreeOp{.schedule = Schedule{.every_ms = 10'000, .keep = {{.for_ms = 45'000, .every_ms = 10'000}}}});
   simulator().run_for(21s);
   EXPECT_GE(snapshots(), 2u);
-  cluster_->master(*cluster_->leading_master()).crash(Crash::kProcess);
+  cluster_->leader().crash(Crash::kProcess);
   simulator().run_for(100s);
   EXPECT_GE(snapshots(), 4u);
   EXPECT_LE(snapshots(), 6u);
@@ -264,6 +267,7 @@ TEST_F(Trees, AnOwnersScheduleDoesNotThinTheSnapshotsOfAnAdministrator) {
 }
 
 TEST_F(Trees, ARemovedFileIsFreedWithItsLastSnapshot) {
+  masters_ = 1;  // one mount waits for many minutes
   start();
   ASSERT_TRUE(write(0, "a", "content"));
   change(SnapshotOp{.name = "s1"});
@@ -278,6 +282,7 @@ TEST_F(Trees, ARemovedFileIsFreedWithItsLastSnapshot) {
 }
 
 TEST_F(Trees, TheTrashFreesAFileWhenItsTimeIsOver) {
+  masters_ = 1;  // one mount waits for many minutes
   start();
   change(SetTreeOp{.trash_ms = 600'000});
   ASSERT_TRUE(write(0, "a", "content"));
@@ -374,7 +379,7 @@ TEST_F(Trees, AClosedFileThatIsRemovedInAJournalIsFreedOutsideTheTrash) {
   ASSERT_TRUE(on<void>(0, [&](FS& fs) { return write_and_close(fs, handle, "first and last"); }));
   ASSERT_TRUE(on<void>(0, [&](FS& fs) { return fs.unlink(own, "a"); }));
   simulator().run_for(30s);
-  EXPECT_EQ(cluster_->master_server()->machine().counters().orphans, 0U);
+  EXPECT_EQ(cluster_->machine().counters().orphans, 0U);
 }
 
 // The mount counts on its exclusive lease, so the masters must not end that lease when the file enters the trash.
@@ -397,6 +402,7 @@ TEST_F(Trees, AFileThatReturnsFromTheTrashAcceptsLocalChanges) {
 
 TEST_F(Trees, AnIdleMountReturnsItsPartOfAQuota) {
   start();
+  make_followers_late(*cluster_);
   change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});
   simulator().run_for(2s);
   ASSERT_TRUE(write_unsynced(1, "a", "x"));
@@ -406,6 +412,7 @@ TEST_F(Trees, AnIdleMountReturnsItsPartOfAQuota) {
 
 TEST_F(Trees, ClosingARemovedFileFreesItsPartOfAQuotaForTheNextCall) {
   start();
+  make_followers_late(*cluster_);
   change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});
   simulator().run_for(2s);
   const Result<HandleId> open = write_unsynced(1, "a", "x");

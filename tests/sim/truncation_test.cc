@@ -60,7 +60,7 @@ void run_race(SimCluster& cluster, Race& race, Duration writer_later) {
   if (race.master_stalls) {
     auto prepared = cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_truncate(fs, race); });
     ASSERT_TRUE(prepared && *prepared);
-    cluster.master().pause();
+    cluster.pause_masters();
   }
   auto write = [&] { cluster.mount_node(0).spawn(write_side(*cluster.file_system(0), race)); };
   auto truncate = [&] { cluster.mount_node(0).spawn(truncate_side(*cluster.file_system(0), race)); };
@@ -69,7 +69,7 @@ void run_race(SimCluster& cluster, Race& race, Duration writer_later) {
   writer_later > 0ns ? write() : truncate();
   if (race.master_stalls) {
     cluster.simulator().run_for(50ms);
-    cluster.master().resume();
+    cluster.resume_masters();
   }
   ASSERT_TRUE(cluster.simulator().run_until([&] { return race.written && race.truncated; }, 300s));
   ASSERT_TRUE(*race.written) << race.written->error().message();
@@ -137,10 +137,10 @@ TEST(Truncation, ThatTimedOutIsNotOvertakenByAnAppend) {
   const auto append = [&](FS& fs) { return fs.append(file.handle, Buffer::copy_of("line")); };
   ASSERT_TRUE(cluster.run<Result<uint64_t>>(0, append).value());
   cluster.simulator().run_for(1s);
-  cluster.master().pause();
+  cluster.pause_masters();
   const auto truncate = [&](FS& fs) { return fs.set_attributes(file.inode, {.size = 0}); };
   ASSERT_FALSE(cluster.run<Result<AttributesView>>(0, truncate).value());
-  cluster.master().resume();
+  cluster.resume_masters();
   ASSERT_TRUE(cluster.run<Result<uint64_t>>(0, append).value());
   const auto read = cluster.run<Result<Payload>>(1, [&](FS& fs) { return read_range(fs, file.inode, 0, 4); });
   ASSERT_TRUE(read && *read);
@@ -184,7 +184,8 @@ TEST(Truncation, ByAnotherMountDuringARefusedSealIsNoLoss) {
 
 TEST(Truncation, BesideAWriterOfTheSameMountFailsNothingAndLeavesWholeLines) {
   for (uint64_t seed = 1; seed <= 4; ++seed) {
-    SimClusterOptions options{.mounts = 2};
+    // The delays cover the replies of one master, and the second mount only checks the result.
+    SimClusterOptions options{.masters = 1, .mounts = 2};
     options.client.names_local = seed % 2 == 0;
     SimCluster cluster(seed, options);
     ASSERT_TRUE(cluster.start());

@@ -28,7 +28,7 @@ class Kernels : public testing::Test {
 
   void start(SimKernelSettings settings, ClientOptions client = {}) { start({settings, settings}, std::move(client)); }
   void start(std::array<SimKernelSettings, 2> settings, ClientOptions client = {}) {
-    SimClusterOptions options{.mounts = 2, .client = std::move(client), .kernels = true};
+    SimClusterOptions options{.masters = masters_, .mounts = 2, .client = std::move(client), .kernels = true};
     if (silence_ends_sessions_) options.master.session_grace = 0s;
     if (has_one_copy_) options.master.default_goal = options.master.default_min_copies = 1;
     options.on_mount = [this](size_t i, World& world, FileSystem& fs) {
@@ -91,8 +91,9 @@ class Kernels : public testing::Test {
     co_return 0;
   }
   // Number of files without a name.
-  uint64_t kept() { return cluster_->master_server()->machine().counters().orphans; }
+  uint64_t kept() { return cluster_->machine().counters().orphans; }
 
+  size_t masters_ = 3;
   bool silence_ends_sessions_ = false;
   bool has_one_copy_ = false;
   bool second_is_read_only_ = false;

@@ -38,15 +38,15 @@ Task<Result<void>> add_volume_file(FS& fs, InodeId volume, std::string name, siz
 // Mount 0 is that of the controller. The other two belong to nodes.
 class SimVolumes : public testing::Test {
  protected:
-  void start(size_t masters = 1, uint64_t seed = 1) {
-    cluster_ = std::make_unique<SimCluster>(seed, SimClusterOptions{.masters = masters, .mounts = 3});
+  void start(uint64_t seed = 1) {
+    cluster_ = std::make_unique<SimCluster>(seed, SimClusterOptions{.mounts = 3});
     ASSERT_TRUE(cluster_->start());
     tenant_ = on<Entry>(0, [](FS& fs) { return fs.make_directory(kRootInode, "tenant", 0755, {}); })->attributes.inode;
     simulator().run_for(2s);  // the leader learns the versions of all masters
   }
   // Another tenant's volume. Mount 1 has written one byte to it, and has escrow for more.
-  void start_with_busy_volume(size_t masters = 1) {
-    start(masters);
+  void start_with_busy_volume() {
+    start();
     busy_ = change(kRootInode, new_volume("busy")).value().attributes.inode;
     ASSERT_TRUE(add_file(1, busy_, 1));
   }
@@ -92,7 +92,7 @@ class SimVolumes : public testing::Test {
     EXPECT_EQ(add_file(1, volume, 1).code(), ErrorCode::kQuota);
   }
   uint64_t freezes() {
-    const std::string metrics = cluster_->master(*cluster_->leading_master()).metrics().render();
+    const std::string metrics = cluster_->leader().metrics().render();
     const std::string name = "cairn_master_freeze_seconds_count ";
     return std::stoull(metrics.substr(metrics.find(name) + name.size()));
   }
@@ -134,10 +134,10 @@ TEST_F(SimVolumes, TheFirstOneWaitsUntilAStoppedMountCannotExceedItsLimit) {
 
 TEST_F(SimVolumes, TheLeaderMayDieAtAnyMomentOfTheFirstOne) {
   for (Duration delay = 0ms; delay < 30ms; delay += 3ms) {
-    start(3, static_cast<uint64_t>(delay.count()));
+    start(static_cast<uint64_t>(delay.count()));
     const auto replies = begin_creating(1);
     simulator().run_for(delay);
-    cluster_->master(*cluster_->leading_master()).crash(Crash::kPower);
+    cluster_->leader().crash(Crash::kPower);
     ASSERT_TRUE(simulator().run_until([&] { return !replies->empty(); }, 30s));
     ASSERT_TRUE(replies->front()) << replies->front().error().message();
     expect_exact_limit(replies->front()->attributes.inode, 1000);
@@ -158,8 +158,8 @@ TEST_F(SimVolumes, ALowerLimitEndsTheEscrow) {
 }
 
 TEST_F(SimVolumes, AStoppedOrDeadMountOfAnotherTenantDelaysNothing) {
-  start_with_busy_volume(3);
-  cluster_->master(*cluster_->leading_master()).crash(Crash::kProcess);
+  start_with_busy_volume();
+  cluster_->leader().crash(Crash::kProcess);
   simulator().run_for(15s);
   cluster_->mount_node(1).pause();
   cluster_->mount_node(2).crash(Crash::kProcess);

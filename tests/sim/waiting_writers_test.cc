@@ -45,7 +45,8 @@ class WaitingWriter : public CodedTest {
     start(options);
   }
   void TearDown() override {
-    EXPECT_EQ(cluster().master(0).metrics().counter("cairn_master_sessions_fenced_total", "").value(), 0);
+    for (size_t i = 0; i < cluster().masters(); ++i)
+      EXPECT_EQ(cluster().master(i).metrics().counter("cairn_master_sessions_fenced_total", "").value(), 0);
   }
   FS& fs(size_t mount) { return *cluster().file_system(mount); }
   TimePoint now() { return cluster().simulator().now(); }

@@ -117,6 +117,7 @@ SimCluster::SimCluster(Simulator& simulator, std::string prefix, SimClusterOptio
 }
 
 void SimCluster::add_nodes() {
+  if (options_.masters == 0) options_.masters = options_.mounts > 1 ? 3 : 1;
   for (size_t i = 0; i < options_.masters + options_.spare_masters; ++i)
     masters_.push_back({.node = &add_node(i == 0 ? "master" : "master" + std::to_string(i), node_options()),
                         .wanted = i < options_.masters});
@@ -275,6 +276,48 @@ bool SimCluster::wait_for_mount(size_t i, Duration limit) {
 }
 
 // ---- the group of masters
+
+Machine& SimCluster::machine() {
+  MasterServer* server = master_server(leader_index());
+  CHECK(server != nullptr);
+  return server->machine();
+}
+
+void SimCluster::restart_leader(Crash kind) {
+  const size_t old = leader_index();
+  master(old).crash(kind);
+  start_master(old);
+}
+
+void SimCluster::pause_masters() {
+  for (size_t i : wanted_masters())
+    master(i).pause();
+}
+
+void SimCluster::resume_masters() {
+  for (size_t i : wanted_masters())
+    master(i).resume();
+}
+
+void SimCluster::crash_masters(Crash kind) {
+  for (size_t i : wanted_masters())
+    master(i).crash(kind);
+}
+
+void SimCluster::start_masters() {
+  for (size_t i : wanted_masters())
+    start_master(i);
+}
+
+void SimCluster::block_masters(SimNode& node) {
+  for (size_t i : wanted_masters())
+    simulator_.block(master(i), node);
+}
+
+void SimCluster::block_masters_to(SimNode& node) {
+  for (size_t i : wanted_masters())
+    simulator_.block_one_way(master(i), node);
+}
 
 Task<void> SimCluster::add_master(size_t i) {
   masters_[i].wanted = true;

@@ -35,7 +35,9 @@ class MountUser {
 };
 
 struct SimClusterOptions {
-  size_t masters = 1;        // in the initial group
+  // In the initial group. 0: three if there are several mounts, else one. Round trips between masters change the order
+  // in which mounts get their replies and recalls, so a scene with several mounts needs a reason for one master.
+  size_t masters = 0;
   size_t spare_masters = 0;  // machines for further masters
   size_t chunkservers = 3;
   size_t mounts = 1;
@@ -110,6 +112,18 @@ class SimCluster {
   std::vector<size_t> wanted_masters() const;
   std::vector<Address> addresses() const;  // of the wanted masters
   std::optional<size_t> leading_master();  // the one with the highest term, if there are two
+  // These refer to the leading master. While none leads, they refer to master 0, which is the first leader.
+  SimNode& leader() { return master(leader_index()); }
+  std::string leader_address() { return to_string(address_of(leader_index())); }
+  Machine& machine();  // that master must be running
+  void restart_leader(Crash kind);
+  // These affect all wanted masters, so that no election ends the fault.
+  void pause_masters();
+  void resume_masters();
+  void crash_masters(Crash kind);
+  void start_masters();
+  void block_masters(SimNode& node);     // in both directions
+  void block_masters_to(SimNode& node);  // the masters still receive the node's messages
   // Like `cairn master add` and `cairn master remove`, from a separate machine: asks the leader again until it has
   // succeeded. An added master starts with an empty directory.
   Task<void> add_master(size_t i);
@@ -154,6 +168,7 @@ class SimCluster {
   void add_nodes();
   SimNodeOptions node_options(SimNodeOptions options = {});  // adds errors of the clocks
   Address address_of(size_t i) const;
+  size_t leader_index() { return leading_master().value_or(0); }
   bool make_group();
   Task<void> add_all_masters(std::shared_ptr<bool> done);
 

@@ -117,7 +117,7 @@ class RateLimits : public Kernels {
   typename Method<Request>::Reply ask_leader(Request request) {
     using Answered = Result<typename Method<Request>::Reply>;
     const auto ask = [&](FileSystem&) {
-      return ask_server(cluster_->mount_node(1), *parse_address("master:9400"), request);
+      return ask_server(cluster_->mount_node(1), *parse_address(cluster_->leader_address()), request);
     };
     Answered reply = cluster_->run<Answered>(1, ask).value_or(Error(ErrorCode::kTimeout));
     EXPECT_TRUE(reply) << reply.error().message();
@@ -321,7 +321,7 @@ TEST_F(RateLimits, AWaitingCallFollowsChangesOfTheLimit) {
     ASSERT_TRUE(waiting->has_value());
     EXPECT_EQ((*waiting)->error, 0);
   }
-  EXPECT_EQ(cluster_->master_server()->machine().counters().trees.rated_trees, 0U);
+  EXPECT_EQ(cluster_->machine().counters().trees.rated_trees, 0U);
 }
 
 TEST_F(RateLimits, ARecallReleasesAReadThatIsChargedAfterwards) {
@@ -414,7 +414,7 @@ TEST_F(RateLimits, ManyWaitingWritesDoNotBlockOtherTrees) {
   EXPECT_EQ(std::ranges::count_if(writes, [](const Written& one) { return one->has_value(); }), kBeyond);
 }
 
-TEST_F(RateLimits, TheNearestExportAndAllTreesApplyAlsoAfterARestartOfTheMaster) {
+TEST_F(RateLimits, TheNearestExportAndAllTreesApplyAlsoAfterARestartOfTheLeader) {
   start_with_trees();
   ask_leader(SetExportRequest{.rule = {.path = "/", .client = "*", .rate = {.changes_per_second = 20}}});
   ask_leader(SetExportRequest{.rule = {.path = "/fast", .client = "*"}});
@@ -430,8 +430,7 @@ TEST_F(RateLimits, TheNearestExportAndAllTreesApplyAlsoAfterARestartOfTheMaster)
   EXPECT_LT(now() - began, 300ms);
 
   limit({.changes_per_second = 5});
-  cluster_->master().crash(Crash::kPower);
-  cluster_->start_master();
+  cluster_->restart_leader(Crash::kPower);
   pass(8s);
   begin(0, keep_creating(&kernel(0), "/slow/b", inside));
   pass(2s);
@@ -445,11 +444,11 @@ TEST_F(RateLimits, SettingALimitDisturbsNoMountAndNeedsAnAdministrator) {
   ASSERT_TRUE(command(slow_, SetTreeOp{.owner_snapshots = true}));
   write(0, open(0, "/fast/unsynced"), 0, "x");
   cluster_->mount_node(0).pause();
-  const uint64_t version = cluster_->master_server()->machine().counters().trees.rules_version;
+  const uint64_t version = cluster_->machine().counters().trees.rules_version;
   const TimePoint began = now();
   ASSERT_TRUE(command(slow_, op_for(kLeast)));
   EXPECT_LT(now() - began, 100ms);
-  EXPECT_EQ(cluster_->master_server()->machine().counters().trees.rules_version, version);
+  EXPECT_EQ(cluster_->machine().counters().trees.rules_version, version);
   EXPECT_TRUE(command(slow_, op_for({}), {.uid = 0}).failed_with(ErrorCode::kPermission));
   EXPECT_TRUE(command(slow_, op_for({.bytes_per_second = 100})).failed_with(ErrorCode::kInvalid));
 }

@@ -18,7 +18,7 @@ constexpr Duration kCalm = 15s;
 
 SimClusterOptions draw_cluster(uint64_t seed, const WorkloadOptions& options) {
   const std::unique_ptr<Random> random = make_seeded_random(seed ^ 0x5eed);
-  SimClusterOptions cluster{.chunkservers = 4 + random->below(3), .mounts = Users::kMounts};
+  SimClusterOptions cluster{.masters = 1, .chunkservers = 4 + random->below(3), .mounts = Users::kMounts};
   if (options.events) cluster.simulator.trace = options.story;
   cluster.master.begin_finalized = !options.unfinalized;
   code_quickly(cluster);

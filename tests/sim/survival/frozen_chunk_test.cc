@@ -20,9 +20,7 @@ class FrozenChunk : public ::testing::Test {
   T call(std::function<Task<Result<T>>(FS&)> operation) {
     return cluster_.run<Result<T>>(0, std::move(operation)).value().value();
   }
-  ChunkRecord chunk() {
-    return cluster_.master_server()->machine().layout(file_.inode, 0, 1, ReadMode::kMayBlock).value().at(0).chunk;
-  }
+  ChunkRecord chunk() { return cluster_.machine().layout(file_.inode, 0, 1, ReadMode::kMayBlock).value().at(0).chunk; }
   void kill_servers(const std::function<bool(ServerId)>& dies) {
     for (size_t i = 0; i < cluster_.servers(); ++i) {
       if (!cluster_.chunk_server(i) || !dies(cluster_.chunk_server(i)->server())) continue;
@@ -79,7 +77,7 @@ TEST_F(FrozenChunk, AnOpenOneInTheTrashGetsItsCopiesBack) {
   call<MutationReply>([&](FS& fs) { return change_trees(fs, top_, SetTreeOp{.trash_ms = 3'600'000}); });
   cluster_.simulator().run_for(10s);
   take_snapshot();
-  const Machine& machine = cluster_.master_server()->machine();
+  const Machine& machine = cluster_.machine();
   const ChunkId id = machine.layout(file_.inode, 0, 1, ReadMode::kMayBlock).value().at(0).id;
   const auto record = [&] { return machine.chunk(id, ReadMode::kMayBlock).value(); };
   cluster_.mount_node(0).spawn(cluster_.file_system(0)->release(file_.handle));
