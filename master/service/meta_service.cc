@@ -506,7 +506,7 @@ Task<Result<GetLayoutReply>> MetaService::get_layout(GetLayoutRequest request, R
   if (request.for_cache) co_await chunks_.mark_seals();
   Result<MetaLeases::Seen> seen = co_await leases_.written_attributes(request.session, request.inode, rpc.deadline);
   if (!seen) co_return seen.error();
-  Result<std::vector<FileChunk>> chunks = co_await core_.read(ask);
+  Result<std::vector<FileChunk>> chunks = co_await core_.read_applied(ask);  // that call has passed the read barrier
   if (!chunks) co_return chunks.error();
   GetLayoutReply reply;
   reply.attributes = seen->attributes;
