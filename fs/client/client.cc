@@ -238,8 +238,9 @@ Task<void> Client::begin(bool takes_over) {
 Task<Result<StatFsReply>> Client::stat_fs(InodeId inode) {
   Result<StatFsReply> space = co_await master.ask(StatFsRequest{.inode = inode, .file_limits = true});
   if (!space) co_return space;
-  if (space->total_bytes > 0) last_size_bytes_ = space->total_bytes;
-  space->total_bytes = last_size_bytes_;
+  if (!sized_inode_ || inode == kRootInode) sized_inode_ = inode;
+  if (space->total_bytes == 0) space->total_bytes = last_size_bytes_;
+  if (inode == sized_inode_) last_size_bytes_ = space->total_bytes;  // others may have a quota, or another goal
   co_return space;
 }
 

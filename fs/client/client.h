@@ -301,7 +301,8 @@ class Client final : public FileSystem {
   void note_loss(const Error& error);
 
   std::optional<Error> loss_;
-  uint64_t last_size_bytes_ = 0;  // of the filesystem
+  InodeId sized_inode_;  // the root, or else the first one that stat_fs() was asked about
+  uint64_t last_size_bytes_ = 0;
   bool has_begun_ = false;  // begin() has ended
   bool is_taking_over_ = false;
 };

@@ -333,7 +333,7 @@ Overview::Space Overview::compute_space(Goal goal, uint8_t min_copies) const {
   // So `df` shows as used what the files hold, however their cold chunks are stored.
   const auto saved =
       by_label && label != 0 ? 0 : static_cast<int64_t>(room_.core.machine().counters().cold.saved_bytes);
-  const uint64_t gained = goal.data_bytes(static_cast<uint64_t>(std::max<int64_t>(saved, 0)));
+  const uint64_t gained = servers.empty() ? 0 : goal.data_bytes(static_cast<uint64_t>(std::max<int64_t>(saved, 0)));
   // While a domain takes no chunks, the copies spread differently, and more may fit than with all domains.
   const uint64_t capacity = std::max(storable_bytes(std::move(total), goal, there) + gained, free);
   return {.total = capacity, .free = free, .until = room_.now() + kSpaceKept};

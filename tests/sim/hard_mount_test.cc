@@ -2,6 +2,7 @@
 #include <array>
 
 #include "tests/sim/full_cluster_fixture.h"
+#include "tests/sim/tree_model.h"
 #include "tests/sim/two_kernels.h"
 
 namespace cairn {
@@ -134,6 +135,10 @@ TEST_F(HardMount, ServersThatAreDownDoNotCountAsFull) {
 
 TEST_F(HardMount, TheFilesystemKeepsItsSizeWithoutChunkservers) {
   const uint64_t size = outcome(begin(fs().stat_fs(kRootInode))).value().total_bytes;
+  const Entry small = outcome(begin(fs().make_directory(kRootInode, "small", 0755, {}))).value();
+  const SetQuotaOp quota{.account = {.kind = AccountKind::kTree}, .limits = Limits{.hard = {.bytes = kMiB}}};
+  ASSERT_TRUE(outcome(begin(change_trees(fs(), small.attributes.inode, quota))));
+  EXPECT_EQ(outcome(begin(fs().stat_fs(small.attributes.inode))).value().total_bytes, kMiB);
   crash_servers();
   pass(100s);
   const StatFsReply space = outcome(begin(fs().stat_fs(kRootInode))).value();
