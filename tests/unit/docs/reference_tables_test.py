@@ -101,10 +101,10 @@ class ReferenceTables(unittest.TestCase):
             self.assertCountEqual(in_code, documented, heading)
 
     def test_system_tests(self):
-        """Each test in CTest, except variants that only run for longer."""
+        """Each test in CTest, except variants that only run for longer, or run other cases in a later tier."""
         registered = re.findall(r"(?:NAME |cairn_test\(|cairn_system_test\()(\w+_test)\b", (SOURCE / "tests/system/CMakeLists.txt").read_text())
         documented = [name for row in rows("internals/testing.md", "## System tests") for name in names(row[0])]
-        self.assertCountEqual([name for name in registered if not name.endswith("_long_test")], documented)
+        self.assertCountEqual([name for name in registered if not name.endswith(("_long_test", "_ci_test"))], documented)
 
 
 if __name__ == "__main__":
