@@ -155,6 +155,7 @@ Reply::Reply(Reply&& other) noexcept
       started_(other.started_),
       interrupted_(other.interrupted_),
       may_end_(other.may_end_),
+      can_be_repeated_(other.can_be_repeated_),
       given_up_(other.given_up_),
       was_limited_(other.was_limited_),
       limited_since_(other.limited_since_),

@@ -84,6 +84,10 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   bool may_end() const { return may_end_; }
   // The caller has received a signal, and there is no callback for it.
   bool interrupted() const { return interrupted_; }
+  // The call has taken effect, and would do so again if the program repeated it after EINTR. It ends early only if its
+  // caller is killed.
+  void cannot_be_repeated() { can_be_repeated_ = false; }
+  bool can_be_repeated() const { return can_be_repeated_; }
   // Answers EINTR. The operation's own answer is ignored then.
   void give_up();
   void before_giving_up(std::function<void()> callback) { before_giving_up_ = std::move(callback); }
@@ -132,6 +136,7 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   TimePoint started_;
   bool interrupted_ = false;
   bool may_end_ = false;
+  bool can_be_repeated_ = true;
   bool given_up_ = false;
   bool was_limited_ = false;
   std::optional<TimePoint> limited_since_;

@@ -510,6 +510,7 @@ void Requests::handle_files(fuse_lowlevel_ops& ops) {
     // After a write through its pages, the kernel sends an FSYNC if the file is open with O_SYNC. For a direct handle
     // it sends none.
     if (how.way == PageTraffic::WriteWay::kDirect) how.sync = file->flags & O_SYNC;
+    if (how.append && (file->flags & O_DSYNC) != 0) own.mount_.synced_appenders.insert(file->fh);
     how.o_direct = (file->flags & O_DIRECT) != 0 && how.way == PageTraffic::WriteWay::kDirect;
     Buffer data = own.channel_.take_written();
     Reply reply = own.reply_to(request, nullptr, data.memory_bytes());

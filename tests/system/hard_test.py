@@ -160,6 +160,31 @@ def ctrl_c_ends_a_read_of_a_program_with_a_handler(cluster):
     assert all(read(f"{mnt}/{name}") == content for name in ways), "an interrupted read has left wrong pages"
 
 
+def a_signal_does_not_double_a_synchronous_append(cluster):
+    """Python repeats a write after EINTR. An ordinary fsync shows when the mount has acted on the signals."""
+    cluster.up()
+    mnt = cluster.mount(options=HARD)
+    ways = {"pages": os.O_DSYNC, "direct": os.O_DSYNC | os.O_DIRECT}
+    opens = ("import signal; signal.signal(signal.SIGHUP, lambda *_: {}); record = mmap.mmap(-1, 4096);"
+             " f = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | {})")
+    with Programs() as programs:
+        appenders = [programs.prepare(f"{mnt}/{name}", "os.write(f, record)", opens.format(None, flags)) for name, flags in ways.items()]
+        syncer = programs.prepare(f"{mnt}/other", "os.write(f, record); os.fsync(f)", opens.format("os._exit(129)", 0))
+        for name in SERVERS:
+            cluster.kill(name)
+        go(*appenders)
+        wait_for_outage(cluster, "chunkservers", 2)
+        for appender in appenders:
+            appender.send_signal(signal.SIGHUP)
+        go(syncer)
+        wait_for("the fsync", lambda: cluster.metrics(mnt)["cairn_fuse_requests_waiting"] > len(appenders))
+        syncer.send_signal(signal.SIGHUP)
+        assert syncer.wait(PATIENCE) == 129
+        cluster.up()
+        assert_success(*appenders)
+    assert {name: os.stat(f"{mnt}/{name}").st_size for name in ways} == dict.fromkeys(ways, 4096)
+
+
 def a_replaced_process_waits_for_the_master_and_releases_killed_programs(cluster):
     cluster.up()
     mnt = cluster.mount(options=HARD)
@@ -230,4 +255,5 @@ def full_disks_and_lost_chunks_give_errors(cluster):
 if __name__ == "__main__":
     main([calls_wait_for_the_master_but_signals_and_df_do_not, calls_wait_for_chunkservers_also_after_a_remount,
           a_replaced_process_waits_for_the_master_and_releases_killed_programs, the_mount_ends_during_an_outage,
-          ctrl_c_ends_a_read_of_a_program_with_a_handler, full_disks_and_lost_chunks_give_errors], masters=3)
+          ctrl_c_ends_a_read_of_a_program_with_a_handler, a_signal_does_not_double_a_synchronous_append,
+          full_disks_and_lost_chunks_give_errors], masters=3)

@@ -66,7 +66,7 @@ bool CallerWatch::must_be_let_go(const Reply& reply) const {
   if (reply.may_end() && callers_.is_ending(reply.caller())) return true;
   if (!reply.interrupted()) return false;
   const CallerState state = callers_.state(reply.caller());
-  if (state != CallerState::kAskedToStop) return state == CallerState::kKilled;
+  if (state != CallerState::kAskedToStop || !reply.can_be_repeated()) return state == CallerState::kKilled;
   if (stopped_.contains(reply.caller()) && reply.time_limited() == Duration::zero()) return true;
   return tasks_.clock().now() - reply.started() - reply.time_limited() >= kStopSignalsAfter;
 }

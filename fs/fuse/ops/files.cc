@@ -322,11 +322,13 @@ Task<void> flush(Mount& mount, Reply reply, uint64_t handle, uint64_t lock_owner
 }
 
 Task<void> fsync(Mount& mount, Reply reply, uint64_t handle, bool data_only) {
+  if (mount.synced_appenders.contains(handle)) reply.cannot_be_repeated();
   Result<void> synced = co_await mount.file_system.fsync(handle, data_only, reply.number());
   reply.result(synced);
 }
 
 Task<void> release(Mount& mount, Reply reply, InodeId id, uint64_t handle, int flags) {
+  mount.synced_appenders.erase(handle);
   co_await close_file(mount, id, handle, flags);
   reply.error(0);
 }
@@ -397,6 +399,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   }
   if (written) {
     write.took_effect({at, at + size});
+    if (how.append) reply.cannot_be_repeated();
     if (how.sync != 0) written = co_await mount.file_system.fsync(handle, how.sync != O_SYNC, reply.number());
   }
   inode->attributes_change();

@@ -61,6 +61,7 @@ struct Mount {
   BusyOpeners openers;
   CommandProofs proofs;
   std::set<std::pair<InodeId, uint64_t>> executed;  // the files and handles that execve() has opened
+  std::set<uint64_t> synced_appenders;              // handles whose FSYNC is the end of an append with O_DSYNC
   InodeId replayed_open;    // the replayer may have this file open for writing
   uint32_t lock_waits = 0;  // requests that wait for a lock
 };
