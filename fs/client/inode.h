@@ -76,6 +76,7 @@ struct LocalFile {
   uint32_t opens = 0;     // open handles
   Removed removed = Removed::kNo;
   bool pages_given = false;
+  bool reads_unleased = false;  // the last read has asked for a lease in vain, so the next one asks only once
   bool forgotten = false;      // by the kernel
   bool here_only = false;      // created here, and no other mount has needed its exclusive lease since
   bool hold_reads = false;     // the kernel has dropped its pages, and the recall is about to be answered

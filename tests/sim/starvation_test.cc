@@ -189,6 +189,19 @@ TEST_F(Starvation, ABusyWriterLeavesAReaderItsLease) {
   stop({writer});
 }
 
+TEST_F(Starvation, AReaderBesideBusyWritersStopsInsistingOnALease) {
+  constexpr uint64_t kReads = 20;
+  start(4);
+  std::vector<Outcome<void>> writers;
+  for (size_t i = 1; i < 4; ++i)
+    writers.push_back(begin(i, keep_writing(i, 100, 200us)));
+  ASSERT_TRUE(cluster_->simulator().run_until([&] { return !fs(0).has_lease(file_); }, 5s));
+  for (uint64_t i = 0; i < kReads; ++i)
+    ASSERT_TRUE(succeeds(begin(0, fs(0).read(handles_[0], 0, 100))));
+  EXPECT_LE(grants(), 4 * kReads);
+  stop(writers);
+}
+
 // A request gives up after 5 s, and is sent again. Here a round of all writers takes longer.
 TEST_F(Starvation, RequestsKeepTheirPlacesThroughSlowHandovers) {
   constexpr size_t kWriters = 7;

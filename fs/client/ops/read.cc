@@ -18,12 +18,13 @@ bool covered(const Client& client, const Inode& inode) {
 // Gets the attributes that belong to the current content, with a lease if possible.
 Task<Result<void>> prepare_read(Client& client, Inode& inode, RequestId request = 0) {
   Backoff pauses = kLeasePauses;
-  int rounds = client.options.mountpoint.empty() ? 1 : kLeaseRounds;  // commands get no leases for reading
+  const bool is_command = client.options.mountpoint.empty();  // those get no leases for reading
+  const int rounds = is_command || inode.file->reads_unleased ? 1 : kLeaseRounds;
   for (int round = 0; round < rounds; ++round) {
     // A lease of the previous process comes without attributes.
     if (covered(client, inode) && inode.attributes.change != 0) {
       client.leases.used(inode);
-      co_return Result<void>();
+      break;
     }
     if (round > 0) {
       Result<void> slept = co_await client.tasks.sleep_for(pauses.next());
@@ -36,7 +37,8 @@ Task<Result<void>> prepare_read(Client& client, Inode& inode, RequestId request 
     // Do not wait for this: the kernel has locked the page of this very READ request, and the data read now is new.
     if (client.view.learn(reply->attributes, false)) client.view.forget_pages(inode.id());
   }
-  co_return Result<void>();  // other mounts keep changing it: read the current data
+  inode.file->reads_unleased = !covered(client, inode);  // other mounts keep changing it: read the current data
+  co_return Result<void>();
 }
 }  // namespace
 
