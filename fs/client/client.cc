@@ -230,6 +230,7 @@ Task<void> Client::begin(bool takes_over) {
   tasks.spawn(files.tell_closed());
   tasks.spawn(tidy_up());
   tasks.spawn(tell_access_times());
+  if (!options.mountpoint.empty()) tasks.spawn(learn_size());
   has_begun_ = true;
   taken_over.notify_all();
 }
@@ -242,6 +243,10 @@ Task<Result<StatFsReply>> Client::stat_fs(InodeId inode) {
   if (space->total_bytes == 0) space->total_bytes = last_size_bytes_;
   if (inode == sized_inode_) last_size_bytes_ = space->total_bytes;  // others may have a quota, or another goal
   co_return space;
+}
+
+Task<void> Client::learn_size() {
+  (void)co_await stat_fs(kRootInode);
 }
 
 Task<void> Client::wait_taken_over() {

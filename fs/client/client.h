@@ -298,6 +298,7 @@ class Client final : public FileSystem {
   void change_refused(const MetaOp& op, const std::vector<InodeId>& touched);
   Task<void> tidy_up();            // twice per second: frees unused leases, writers and inodes
   Task<void> tell_access_times();  // in the background, in batches
+  Task<void> learn_size();         // the first `df` may come during an outage
   void note_loss(const Error& error);
 
   std::optional<Error> loss_;

@@ -144,6 +144,7 @@ TEST_F(HardMount, TheFilesystemKeepsItsSizeWithoutChunkservers) {
   const StatFsReply space = outcome(begin(fs().stat_fs(kRootInode))).value();
   EXPECT_EQ(space.total_bytes, size);
   EXPECT_EQ(space.free_bytes, 0u);
+  EXPECT_EQ(outcome(begin(fs(1).stat_fs(kRootInode), 1)).value().total_bytes, size) << "its first call";
 }
 
 TEST_F(HardMount, SpaceThatIsNotFreedGivesAnError) {
