@@ -489,9 +489,11 @@ Task<int> MountProcess::finish() {
 Task<void> MountProcess::give_up_at(TimePoint deadline, TaskGroup* tasks) {
   const Result<void> slept = co_await tasks->sleep_until(deadline);
   if (!slept) co_return;
+  const size_t files = file_system_->unsynced().size();
+  const std::string data = files == 0 ? "" : fmt::format("the unsynced data of {} file(s), and ", files);
   const std::string reason =
-      fmt::format("the servers did not answer in time (files that are not durable: {}); see {}",
-                  file_system_->unsynced().size(), options_.log_file.empty() ? "the mount's log" : options_.log_file);
+      fmt::format("the servers did not answer in time, so {}the last changes of names and times may be lost; see {}",
+                  data, options_.log_file.empty() ? "the mount's log" : options_.log_file);
   log_error("mount.not_flushed", "error={} pid={}", quoted(reason), ::getpid());
   log_unsynced();
   outcome_.set(reason);
