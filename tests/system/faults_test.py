@@ -543,7 +543,7 @@ def cairn_reports_and_ends_cleanly(cluster):
     wait_for("no chunk to be at risk", lambda: (chunks := cluster.status()["chunks"])["single_copy"] == chunks["at_risk"] == 0)
     status = cluster.status()
     refused = run([CAIRN, "server", "remove", status["servers"][0]["server"], "--force", "--master", cluster.masters()], check=False)
-    assert refused.returncode == 1 and "was active" in refused.stdout, refused.stdout
+    assert refused.returncode == 1 and "may still run" in refused.stdout, refused.stdout
     for words in ("export list", "export list --json", "server disks", "metadata check", "metadata check --json", "fsck", "fsck --json"):
         assert status["cluster"] in run([CAIRN, *words.split(), "--master", cluster.masters()]).stdout, words
     # A link given as an argument stands for its target; links found inside a directory do not.
