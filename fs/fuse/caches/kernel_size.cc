@@ -52,7 +52,7 @@ void KernelSize::read_answered(ByteRange asked, uint64_t bytes) {
   if (asked.overlaps(cleared_)) cleared_ = {};
   if (bytes > 0 && end > min_) read_end_ = std::max(read_end_, end);
   // If the kernel has another size, it clears the page past `last_` when it applies an answer, even after this READ.
-  if (last_ && min_ < max_ && asked.begin < *last_ && *last_ < end) cleared_end_ = *last_;
+  if (last_ && (min_ < max_ || was_in_doubt_) && asked.begin < *last_ && *last_ < end) cleared_end_ = *last_;
   if (end < asked.end) may_end_at(end);
 }
 
@@ -62,8 +62,14 @@ void KernelSize::may_end_at(uint64_t end) {
   if (end < max_ || last_ != max_) last_.reset();
 }
 
+void KernelSize::file_locked() {
+  late_ = {};
+  was_in_doubt_ = false;
+}
+
 void KernelSize::will_be_replaced() {
   file_locked();
+  was_in_doubt_ = min_ < max_;
   max_ = last_.value_or(min_);
 }
 

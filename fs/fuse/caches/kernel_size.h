@@ -61,7 +61,7 @@ class KernelSize {
   void write_arrived(ByteRange range, bool from_mapping, const KernelPages& pages);
   void read_answered(ByteRange asked, uint64_t bytes);
   void may_end_at(uint64_t end);      // the kernel may have lowered its size
-  void file_locked() { late_ = {}; }  // a request has arrived for which the kernel locks the file
+  void file_locked();                 // a request has arrived for which the kernel locks the file
   void will_be_replaced();            // that request is a SETATTR or LINK
   void answered_late(LateAnswer answer) { late_ = answer; }
   void applied(LateAnswer answer) { late_ = late_ == answer ? LateAnswer() : late_; }
@@ -95,6 +95,7 @@ class KernelSize {
   ByteRange cleared_;  // the part of that page that was certainly past the size, until the page is read again
   TimePoint o_direct_failed_{};
   TimePoint rollback_until_{};
+  bool was_in_doubt_ = false;  // before will_be_replaced(); the kernel keeps its size until it applies the answer
   bool has_o_direct_ = false;
   bool extending_ = false;
 };

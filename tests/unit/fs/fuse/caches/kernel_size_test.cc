@@ -55,6 +55,15 @@ TEST_F(KernelSizeTest, TheLastPageHasDataPastTheSizeUntilATruncation) {
   EXPECT_EQ(size_.cleared_end(), 0U);
 }
 
+TEST_F(KernelSizeTest, TheAnswerToALinkClearsWhatAReadHasBroughtMeanwhile) {
+  KernelSize size;
+  size.set(300);
+  size.told(100, KernelPages());  // ignored, perhaps
+  size.will_be_replaced();
+  size.read_answered(kFirstPage, 400);
+  EXPECT_EQ(size.cleared_end(), 100U);
+}
+
 // Found by `cairn_sim --kernel --elections --restarts --seed 987172565`.
 TEST_F(KernelSizeTest, ASecondSuccessorLearnsOfDataPastTheSize) {
   KernelSize inherited(100);
