@@ -300,7 +300,7 @@ TEST_F(Starvation, OneOfSeveralWritersGetsTheRestOfAQuota) {
     refused += finish(one).failed_with(ErrorCode::kQuota) ? 1 : 0;
   EXPECT_EQ(refused, kMounts - 1);
   EXPECT_EQ(std::ranges::count_if(writes, [](const auto& one) { return *one && **one; }), 1);
-  EXPECT_LT(now() - began, 1s);
+  EXPECT_LT(now() - began, 160ms) << "the mounts take the escrow from each other";
 }
 
 }  // namespace

@@ -217,6 +217,38 @@ TEST_F(Locks, ANewLeaderHasThemAndWaitsForClaims) {
   EXPECT_TRUE(set(bert_, lock(kShared)).conflict);  // this lock was in the log
 }
 
+TEST_F(Locks, ANewAttemptWaitsForTheTurnOfAWokenWaiter) {
+  set(anna_, lock(kExclusive));
+  auto waiting = wait(bert_, lock(kExclusive));
+  EXPECT_FALSE(master_.done(waiting, milliseconds(100)));
+  set(anna_, lock(kUnlock));
+  ASSERT_TRUE(master_.done(waiting, milliseconds(100)));
+  auto again = anna_.begin_mutation(setting(lock(kExclusive)));
+  EXPECT_FALSE(master_.done(again, milliseconds(300)));
+  EXPECT_FALSE(set(bert_, lock(kExclusive)).conflict);
+  ASSERT_TRUE(master_.done(again, milliseconds(100)) && **again);
+  EXPECT_TRUE((**again)->conflict);
+}
+
+TEST_F(Locks, ARepeatedRequestForTheLeaseKeepsItsPlace) {
+  SimClient cora(master_, "cora"), dora(master_, "dora");
+  const WriteLeaseRequest request{.inode = file_};
+  ASSERT_TRUE(anna_.ask(request));
+  auto first = bert_.begin(request);
+  master_.simulator().run_for(milliseconds(50));
+  auto second = cora.begin(request, milliseconds(400));
+  master_.simulator().run_for(milliseconds(50));
+  auto third = dora.begin(request);
+  ASSERT_TRUE(master_.done(second, milliseconds(600)) && !**second);
+  second = cora.begin(request);
+  master_.simulator().run_for(milliseconds(50));
+  anna_.answer(recalled(anna_, RecallKind::kExclusive));
+  ASSERT_TRUE(master_.done(first, milliseconds(100)));
+  bert_.answer(recalled(bert_, RecallKind::kExclusive));
+  EXPECT_TRUE(master_.done(second, milliseconds(100)) && **second);
+  EXPECT_FALSE(master_.done(third, milliseconds(100)));
+}
+
 TEST_F(Locks, BreakingAsksTellsAndDoes) {
   ASSERT_TRUE(anna_.ask(WriteLeaseRequest{.inode = file_}));
   auto waiting = wait(bert_, lock(kExclusive));
