@@ -66,7 +66,7 @@ TEST_F(KernelSizeTest, TheAnswerToALinkClearsWhatAReadHasBroughtMeanwhile) {
 
 // Found by `cairn_sim --kernel --elections --restarts --seed 987172565`.
 TEST_F(KernelSizeTest, ASecondSuccessorLearnsOfDataPastTheSize) {
-  KernelSize inherited(100);
+  KernelSize inherited(200);
   EXPECT_FALSE(inherited.has_hidden_tail());
   inherited.read_answered(kFirstPage, 200);
   EXPECT_TRUE(inherited.has_hidden_tail());
