@@ -124,10 +124,10 @@ Result<void> add_traced_mounts(TracePrinter& printer, const std::string& path) {
   std::set<uint32_t> devices;  // bind mounts share one
   std::map<uint32_t, Error> skipped;
   for (const KernelMount& mount : kernel_mounts()) {
-    if (devices.contains(mount.device_minor) || is_dead_mount(mount.mountpoint)) continue;
+    if (devices.contains(mount.device_number) || is_dead_mount(mount.mountpoint)) continue;
     added = printer.add(mount.mountpoint);
-    if (added) devices.insert(mount.device_minor);
-    if (!added) skipped.emplace(mount.device_minor, added.error());
+    if (added) devices.insert(mount.device_number);
+    if (!added) skipped.emplace(mount.device_number, added.error());
   }
   if (printer.empty()) return added;
   for (const auto& [device, error] : skipped) {

@@ -109,7 +109,8 @@ Task<Result<std::string>> DeviceFile::system_call(int thread) {
 
 Task<Result<bool>> DeviceFile::has_writable(int thread, uint64_t inode) {
   if (!proc_pool_) proc_pool_ = world_.make_pool("fuse-proc", 1);
-  return proc_pool_->run([thread, device = minor_, inode] { return is_open_on_writable_mount(thread, device, inode); });
+  return proc_pool_->run(
+      [thread, device = device_number_, inode] { return is_open_on_writable_mount(thread, device, inode); });
 }
 
 }  // namespace cairn

@@ -69,7 +69,7 @@ class DeviceFile final : public KernelDevice {
   // Makes reads non-blocking.
   Result<void> prepare();
   // The mount's device number. Set it before the first request.
-  void set_minor(uint32_t number) { minor_ = number; }
+  void set_device_number(uint32_t number) { device_number_ = number; }
 
   ssize_t receive(iovec* pieces, int count) override;
   ssize_t receive_from_thread(iovec* pieces, int count) override;
@@ -87,7 +87,7 @@ class DeviceFile final : public KernelDevice {
   World& world_;
   const Clock& clock_;
   int fd_;
-  uint32_t minor_ = 0;
+  uint32_t device_number_ = 0;
   LoopWatch& watch_;
   std::unique_ptr<BlockingPool> pool_;
   std::unique_ptr<BlockingPool> proc_pool_;  // for files in /proc that may block; created on first use

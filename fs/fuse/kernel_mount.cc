@@ -81,6 +81,10 @@ DescriptorInfo descriptor_info(int thread, const std::string& fd) {
 
 }  // namespace
 
+std::string device_text(uint32_t device_number) {
+  return fmt::format("{}:{}", device_number >> kDeviceMinorBits, device_number % (1U << kDeviceMinorBits));
+}
+
 std::vector<KernelMount> parse_mountinfo(std::string_view text) {
   std::vector<KernelMount> found;
   for (auto part : text | std::views::split('\n')) {
@@ -98,12 +102,13 @@ std::vector<KernelMount> parse_mountinfo(std::string_view text) {
     size_t separator = line.find("- ");
     if (separator == line.npos) continue;
     line.remove_prefix(separator + 2);
-    if (next_field(line) != "fuse.cairn") continue;
+    if (!is_cairn_type(next_field(line))) continue;
     mount.source = unescaped(next_field(line));
     mount.user = user_of(next_field(line));
     size_t colon = device.find(':');
     if (colon == device.npos) continue;
-    mount.device_minor = leading_number<uint32_t>(device.substr(colon + 1));
+    mount.device_number =
+        device_number_of(leading_number<uint32_t>(device), leading_number<uint32_t>(device.substr(colon + 1)));
     found.push_back(std::move(mount));
   }
   return found;
@@ -127,7 +132,7 @@ std::optional<KernelMount> mount_of_descriptor(int fd) {
   return found == mounts.end() ? std::nullopt : std::optional(*found);
 }
 
-Result<bool> is_open_on_writable_mount(int thread, uint32_t device_minor, uint64_t inode) {
+Result<bool> is_open_on_writable_mount(int thread, uint32_t device_number, uint64_t inode) {
   const std::vector<KernelMount> mounts = parse_mountinfo(read_proc(thread, "mountinfo"));
   Result<bool> writable = Error(ErrorCode::kNotFound);
   std::error_code failed;
@@ -135,7 +140,7 @@ Result<bool> is_open_on_writable_mount(int thread, uint32_t device_minor, uint64
        !failed && fd != end; fd.increment(failed)) {
     const DescriptorInfo file = descriptor_info(thread, fd->path().filename());
     const auto mount = std::ranges::find(mounts, file.mount.value_or(-1), &KernelMount::id);
-    if (file.inode != inode || mount == mounts.end() || mount->device_minor != device_minor) continue;
+    if (file.inode != inode || mount == mounts.end() || mount->device_number != device_number) continue;
     if (mount->read_only) writable = false;
     if (!mount->read_only && !mount->idmapped) return true;
   }
@@ -206,11 +211,11 @@ PinnedMount::PinnedMount(std::string mountpoint)
     : mountpoint_(std::move(mountpoint)), file_(::open(mountpoint_.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC)) {
   if (!file_) return;
   const std::optional<KernelMount> own = mount_of_descriptor(file_.fd());
-  if (own && own->mountpoint == mountpoint_) device_minor_ = own->device_minor;
+  if (own && own->mountpoint == mountpoint_) device_number_ = own->device_number;
 }
 
 void PinnedMount::detach() {
-  if (!device_minor_) return;
+  if (!device_number_) return;
   std::string exactly = "/proc/self/fd/" + std::to_string(file_.fd());
   if (::umount2(exactly.c_str(), MNT_DETACH) == 0 || errno != EPERM) return;
   Result<void> detached = fusermount(mountpoint_, "-uz");

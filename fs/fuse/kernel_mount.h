@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <sys/stat.h>
 #include <vector>
 
 #include "common/base/result.h"
@@ -13,11 +14,31 @@
 
 namespace cairn {
 
+// A device's number in the kernel's own encoding, which /sys/fs/fuse/connections and /proc/PID/fdinfo use. The major
+// number is 0, except for a mount on a sync gate (fs/mount/gate). So no mount has the number 0.
+inline constexpr uint32_t kDeviceMinorBits = 20;
+constexpr uint32_t device_number_of(uint32_t major_number, uint32_t minor_number) {
+  return major_number << kDeviceMinorBits | minor_number;
+}
+inline uint32_t device_number_of(const struct statx& file) {
+  return device_number_of(file.stx_dev_major, file.stx_dev_minor);
+}
+constexpr bool is_gate_device(uint32_t device_number) {
+  return device_number >> kDeviceMinorBits != 0;
+}
+// "7:2"
+std::string device_text(uint32_t device_number);
+
+// For a type in the mount table.
+inline bool is_cairn_type(std::string_view type) {
+  return type == "fuse.cairn" || type == "fuseblk.cairn";
+}
+
 struct KernelMount {
   int id = 0;  // unique while it is mounted
   std::string mountpoint;
   std::string source;         // "cairn#host:port,host:port"
-  uint32_t device_minor = 0;  // N of /sys/fs/fuse/connections/N
+  uint32_t device_number = 0;  // see device_number_of()
   uint32_t user = 0;          // id of the user who mounted it
   bool read_only = false;
   bool idmapped = false;
@@ -35,7 +56,7 @@ std::optional<KernelMount> mount_of_descriptor(int fd);
 // Whether a thread has the file with this st_ino open on a writable mount of the device (true), or only on read-only
 // ones (false). Fails if /proc shows neither. A writable idmapped mount does not count: the thread is another user
 // there. May block as long as that thread does.
-Result<bool> is_open_on_writable_mount(int thread, uint32_t device_minor, uint64_t inode);
+Result<bool> is_open_on_writable_mount(int thread, uint32_t device_number, uint64_t inode);
 
 // Returns a warning for the user who mounts if this machine limits how long a FUSE request may take; otherwise nothing.
 // Administrators can set such a limit since Linux 6.15, and the kernel ends a mount that exceeds it. The arguments are
@@ -60,14 +81,14 @@ class PinnedMount {
  public:
   explicit PinnedMount(std::string mountpoint);
 
-  std::optional<uint32_t> device_minor() const { return device_minor_; }
+  std::optional<uint32_t> device_number() const { return device_number_; }
   // Unmounts lazily, with umount(2), or with fusermount3 for users other than root.
   void detach();
 
  private:
   std::string mountpoint_;
   const OwnedFile file_;
-  std::optional<uint32_t> device_minor_;
+  std::optional<uint32_t> device_number_;
 };
 
 }  // namespace cairn

@@ -41,7 +41,8 @@ bool leads_into_mount(const std::string& parent, const std::string& mountpoint) 
   while (::stat(path.c_str(), &status) != 0 && path.has_relative_path())
     path = path.parent_path();
   return std::ranges::any_of(kernel_mounts(), [&](const KernelMount& mount) {
-    return mount.mountpoint == mountpoint && makedev(0, mount.device_minor) == status.st_dev;
+    return mount.mountpoint == mountpoint &&
+           mount.device_number == device_number_of(major(status.st_dev), minor(status.st_dev));
   });
 }
 

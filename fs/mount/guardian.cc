@@ -61,7 +61,7 @@ class Guardian {
     if (!mount.succession) return;
     const MountFiles& files = mount.succession->files;
     heard_.device = OwnedFile(files.device);
-    heard_.connection.emplace(files.device_minor, mount.mountpoint, files.control);
+    heard_.connection.emplace(files.device_number, mount.mountpoint, files.control);
     heard_.session = mount.succession->session;
     previous_program_ = OwnedFile(mount.succession->previous_program);
     remount_.requester = OwnedFile(mount.succession->requester);
@@ -109,7 +109,7 @@ class Guardian {
     return {.device = heard_.device.fd(),
             .memory = mount_.memory,
             .control = heard_.connection->files(),
-            .device_minor = heard_.connection->device_minor()};
+            .device_number = heard_.connection->device_number()};
   }
 
   // ---------------------------------------------------------------- events

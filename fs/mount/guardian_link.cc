@@ -11,7 +11,7 @@ void GuardianLink::mounted(const KernelConnection& connection, int device) {
   // The kernel's control files cannot always be opened.
   KernelConnection::Files control = connection.files();
   if (control[0] < 0 || control[1] < 0) control = {-1, -1};
-  send_message(socket(), "mounted " + std::to_string(connection.device_minor()),
+  send_message(socket(), "mounted " + std::to_string(connection.device_number()),
                std::array{device, control[0], control[1]});
 }
 

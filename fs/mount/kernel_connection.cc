@@ -28,20 +28,21 @@ OwnedFile open_connections() {
 
 }  // namespace
 
-KernelConnection::KernelConnection(uint32_t device_minor, std::string mountpoint)
-    : device_minor_(device_minor), mountpoint_(std::move(mountpoint)) {
+KernelConnection::KernelConnection(uint32_t device_number, std::string mountpoint)
+    : device_number_(device_number), mountpoint_(std::move(mountpoint)) {
   const OwnedFile folder = open_connections();
   if (!folder) return;
-  std::string number = std::to_string(device_minor);
+  std::string number = std::to_string(device_number);
   abort_ = OwnedFile(::openat(folder.fd(), (number + "/abort").c_str(), O_WRONLY | O_CLOEXEC));
   waiting_ = OwnedFile(::openat(folder.fd(), (number + "/waiting").c_str(), O_PATH | O_CLOEXEC));
 }
 
-KernelConnection::KernelConnection(uint32_t device_minor, std::string mountpoint, Files files)
-    : device_minor_(device_minor), mountpoint_(std::move(mountpoint)), abort_(files[0]), waiting_(files[1]) {}
+KernelConnection::KernelConnection(uint32_t device_number, std::string mountpoint, Files files)
+    : device_number_(device_number), mountpoint_(std::move(mountpoint)), abort_(files[0]), waiting_(files[1]) {}
 
 bool KernelConnection::set_read_ahead(uint32_t kb) const {
-  std::ofstream file("/sys/class/bdi/0:" + std::to_string(device_minor_) + "/read_ahead_kb");
+  const char* suffix = is_gate_device(device_number_) ? "-fuseblk" : "";
+  std::ofstream file("/sys/class/bdi/" + device_text(device_number_) + suffix + "/read_ahead_kb");
   file << kb << '\n';
   file.close();
   return !file.fail();
@@ -64,7 +65,7 @@ void KernelConnection::detach() {
   if (mountpoint_.empty()) return;
   PinnedMount top(mountpoint_);
   // The device number of a pinned mount is not reused. So if our connection still exists, this is our mount.
-  if (top.device_minor() == device_minor_ && !gone()) top.detach();
+  if (top.device_number() == device_number_ && !gone()) top.detach();
 }
 
 }  // namespace cairn

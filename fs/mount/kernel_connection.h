@@ -18,12 +18,12 @@ class KernelConnection {
   // No connection.
   KernelConnection() = default;
   // The connection of the mount that has this device number now.
-  KernelConnection(uint32_t device_minor, std::string mountpoint);
+  KernelConnection(uint32_t device_number, std::string mountpoint);
   // Takes ownership of control files that another process has opened.
   using Files = std::array<int, 2>;
-  KernelConnection(uint32_t device_minor, std::string mountpoint, Files files);
+  KernelConnection(uint32_t device_number, std::string mountpoint, Files files);
 
-  uint32_t device_minor() const { return device_minor_; }
+  uint32_t device_number() const { return device_number_; }
   Files files() const { return {abort_.fd(), waiting_.fd()}; }
 
   // Affects files that are opened later. Returns false if this process has no permission.
@@ -41,7 +41,7 @@ class KernelConnection {
   void forget_mountpoint() { mountpoint_.clear(); }
 
  private:
-  uint32_t device_minor_ = 0;
+  uint32_t device_number_ = 0;
   std::string mountpoint_;
   OwnedFile abort_;
   OwnedFile waiting_;

@@ -16,6 +16,7 @@
 #include "common/runtime/backoff.h"
 #include "common/runtime/notify_ready.h"
 #include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/kernel_mount.h"
 
 namespace cairn {
 
@@ -133,8 +134,8 @@ Task<int> MountProcess::run() {
     }
   } else {
     readiness_.ready();
-    log_info("mount.ready", "mountpoint={} masters={} device=0:{}", quoted(options_.mountpoint),
-             text_of(options_.client.masters), session_->connection().device_minor());
+    log_info("mount.ready", "mountpoint={} masters={} device={}", quoted(options_.mountpoint),
+             text_of(options_.client.masters), device_text(session_->connection().device_number()));
     while (!over_ && signals_ == 0)
       co_await changed_.wait();
   }
@@ -165,7 +166,7 @@ Task<Result<void>> MountProcess::start() {
   }
   if (!done) co_return done;
   record_.cluster = file_system_->cluster();
-  record_.device_minor = session_->connection().device_minor();
+  record_.device_number = session_->connection().device_number();
   record_.missing_features = session_->missing_features();
   if (guardian_.memory() >= 0) record_.watchdog_socket = watchdog_socket(record_.guardian.pid);
   done = co_await run_files_.write(record_);

@@ -53,7 +53,7 @@ std::string to_text(const MountRecord& record) {
       "socket={}\nlog_file={}\nleft={:d}\nwatchdog_socket={}\ndevice_minor={}\ntls_folder={}\nmissing_features={}\n",
       line(record.mountpoint), record.masters, record.cluster, record.process.pid, record.process.start_time,
       record.guardian.pid, record.guardian.start_time, line(record.socket), line(record.log_file), record.left,
-      line(record.watchdog_socket), record.device_minor, line(record.tls_folder), record.missing_features);
+      line(record.watchdog_socket), record.device_number, line(record.tls_folder), record.missing_features);
 }
 
 MountRecord from_text(std::string_view text, std::string path) {
@@ -73,7 +73,7 @@ MountRecord from_text(std::string_view text, std::string path) {
           .log_file = values["log_file"],
           .path = std::move(path),
           .watchdog_socket = values["watchdog_socket"],
-          .device_minor = leading_number<uint32_t>(values["device_minor"]),
+          .device_number = leading_number<uint32_t>(values["device_minor"]),
           .tls_folder = values["tls_folder"],
           .missing_features = values["missing_features"],
           .left = values["left"] == "1"};
@@ -153,11 +153,11 @@ std::vector<KernelMount> mounts_without_record(const std::vector<KernelMount>& m
   std::set<uint32_t> recorded;  // devices: a mount may have several mountpoints (mount --bind)
   for (const KernelMount& mount : mounts) {
     if (std::ranges::find(records, mount.mountpoint, &MountRecord::mountpoint) != records.end())
-      recorded.insert(mount.device_minor);
+      recorded.insert(mount.device_number);
   }
   std::vector<KernelMount> out;
   std::ranges::copy_if(mounts, std::back_inserter(out),
-                       [&](const KernelMount& mount) { return !recorded.contains(mount.device_minor); });
+                       [&](const KernelMount& mount) { return !recorded.contains(mount.device_number); });
   return out;
 }
 

@@ -30,7 +30,7 @@ struct MountRecord {
   std::string log_file;    // empty: standard error
   std::string path;        // of the run file itself
   std::string watchdog_socket;  // for `cairn remount`; empty: the process cannot be replaced
-  uint32_t device_minor = 0;    // as in KernelMount; 0: unknown, as with mounts up to 0.3.0
+  uint32_t device_number = 0;   // as in KernelMount; 0: unknown, as with mounts up to 0.3.0
   std::string tls_folder;       // with its certificate; empty: none, or a mount up to 0.4.0
   std::string missing_features;  // see KernelChannel; empty: none, or a mount up to 0.4.0
   bool left = false;       // unmounted, but still writing back data

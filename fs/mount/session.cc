@@ -107,10 +107,10 @@ Result<void> FuseSession::mount() {
   std::vector<KernelMount> mounts = kernel_mounts();
   auto own = std::ranges::find(mounts.rbegin(), mounts.rend(), options_.mountpoint, &KernelMount::mountpoint);
   if (own == mounts.rend()) return Error(ErrorCode::kIo, options_.mountpoint + " was unmounted immediately");
-  connection_ = KernelConnection(own->device_minor, options_.mountpoint);
+  connection_ = KernelConnection(own->device_number, options_.mountpoint);
   device_ = std::make_unique<DeviceFile>(world_, device(), loop_);
-  device_->set_minor(own->device_minor);
-  if (replayer_) replayer_->set_minor(own->device_minor);
+  device_->set_device_number(own->device_number);
+  if (replayer_) replayer_->set_device_number(own->device_number);
   Result<void> attached = device_->prepare();
   if (attached) attached = server_.attach(*device_, device());
   if (!attached) return attached;
@@ -120,10 +120,10 @@ Result<void> FuseSession::mount() {
 
 Result<void> FuseSession::take_over(const Succession& succession, std::unique_ptr<DeviceFile> device) {
   const MountFiles& files = succession.files;
-  connection_ = KernelConnection(files.device_minor, options_.mountpoint, files.control);
+  connection_ = KernelConnection(files.device_number, options_.mountpoint, files.control);
   device_ = std::move(device);
-  device_->set_minor(files.device_minor);
-  if (replayer_) replayer_->set_minor(files.device_minor);
+  device_->set_device_number(files.device_number);
+  if (replayer_) replayer_->set_device_number(files.device_number);
   KeptRequests::Blame blame = KeptRequests::Blame::kNone;
   if (succession.own_fault)
     blame = options_.client.starts_new_session ? KeptRequests::Blame::kAll : KeptRequests::Blame::kRequests;

@@ -34,7 +34,7 @@ def prepare_mounts(folder):
     unshare(MOUNTS)
     subprocess.run(["mount", "--make-rprivate", "/"], check=True)
     with open("/proc/self/mounts") as mounts:
-        fuse = [line.split()[1] for line in mounts if line.split()[2].startswith("fuse.")]
+        fuse = [line.split()[1] for line in mounts if line.split()[2].startswith(("fuse.", "fuseblk."))]
     for path in ["/sys/fs/cgroup", *reversed(fuse)]:
         subprocess.run(["umount", "-lci", path], check=False)
     os.mkdir(f"{folder}/dev")

@@ -6,6 +6,7 @@ import contextlib
 import glob
 import json
 import os
+import re
 import secrets
 import shutil
 import signal
@@ -189,7 +190,7 @@ class Lab:
     def mounts_on(self, node):
         """The Cairn mounts: (device, mountpoint)."""
         with open(f"/proc/{self.nodes[node]}/mountinfo") as file:
-            return [(line.split()[2], line.split()[4]) for line in file if " fuse.cairn " in line]
+            return [(line.split()[2], line.split()[4]) for line in file if re.search(r" fuse(blk)?\.cairn ", line)]
 
     @staticmethod
     def processes_of(pod, program="cairn"):

@@ -205,7 +205,7 @@ def hide_other_mounts():
     needed = [os.fsencode(os.path.realpath(path)) + b"/" for path in (SOURCE, BUILD, CACHE, tempfile.gettempdir())]
     for escaped, kind in mounts:
         path = re.sub(rb"\\([0-7]{3})", lambda match: bytes([int(match[1], 8)]), escaped)
-        foreign = kind == b"fuse.cairn" or path.startswith(needed[-1] + b"cairn-")
+        foreign = kind in (b"fuse.cairn", b"fuseblk.cairn") or path.startswith(needed[-1] + b"cairn-")
         if foreign and not any(folder.startswith(path + b"/") for folder in needed):
             libc.umount2(path, detach_without_following)  # fails if it was below an earlier one
 

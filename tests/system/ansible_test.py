@@ -66,7 +66,7 @@ class Control:
     def run(self, script, check=True):
         """The script sees no mount of this machine's other clusters, because `cairn` would send its commands there."""
         alone = ["nsenter", "-t", str(self.process.pid), "-n", "unshare", "--mount", "--propagation", "private"]
-        script = f"umount --all --types fuse.cairn --lazy --no-canonicalize --internal-only\n{script}"
+        script = f"umount --all --types fuse.cairn,fuseblk.cairn --lazy --no-canonicalize --internal-only\n{script}"
         return run([*alone, "bash", "-ec", script], INSTALL_PATIENCE, check, cwd=self.home, env=self.env)
 
     def play(self, words="", check=True):

@@ -127,7 +127,7 @@ TEST_F(MountEnd, TheMountpointCanBeUsedAgainWhileTheLastOneStillWrites) {
 // The kernel reuses the device number of an ended mount for the next one.
 TEST_F(MountEnd, WhoEndsAConnectionThatIsOverEndsNoOther) {
   mount();
-  KernelConnection first(*PinnedMount(mountpoint_).device_minor(), mountpoint_);
+  KernelConnection first(*PinnedMount(mountpoint_).device_number(), mountpoint_);
   EXPECT_FALSE(first.gone());
   ASSERT_EQ(0, ::umount2(mountpoint_.c_str(), 0)) << std::strerror(errno);
   EXPECT_TRUE(wait_for_end(record_.guardian.pid));

@@ -22,7 +22,7 @@ class MountHang : public MountFixture {
     bool ended = wait_for_end(pid);
     if (!ended) {
       for (const KernelMount& mount : kernel_mounts()) {
-        if (mount.mountpoint == mountpoint_) KernelConnection(mount.device_minor, mountpoint_).abort();
+        if (mount.mountpoint == mountpoint_) KernelConnection(mount.device_number, mountpoint_).abort();
       }
     }
     ::waitpid(pid, nullptr, 0);

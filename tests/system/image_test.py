@@ -16,7 +16,7 @@ def a_cluster_of_containers(podman):
     subprocess.run(["mount", "--bind", podman.mount, podman.mount], check=True)
     subprocess.run(["mount", "--make-shared", podman.mount], check=True)
     podman.compose("up", "-d")
-    wait_for("the cluster to be mounted", lambda: f" {os.path.realpath(podman.mount)} fuse.cairn " in open("/proc/mounts").read())
+    wait_for("the cluster to be mounted", lambda: f" {os.path.realpath(podman.mount)} fuse" in open("/proc/mounts").read())
     original = f"{fresh_system()}/etc"
     shutil.copytree(original, f"{podman.mount}/etc", symlinks=True)
     run(["diff", "-r", "--no-dereference", original, f"{podman.mount}/etc"])

@@ -252,7 +252,7 @@ class Cluster:
             return
         with open("/proc/self/mountinfo", errors="replace") as f:
             # By device, because a bind mount is not another mount.
-            mounted = {fields[2]: fields[4] for fields in map(str.split, f) if "fuse.cairn" in fields and fields[4] in self.mounts}
+            mounted = {fields[2]: fields[4] for fields in map(str.split, f) if {"fuse.cairn", "fuseblk.cairn"} & set(fields) and fields[4] in self.mounts}
         assert len(mounted) < 2, f"{' and '.join(mounted.values())} meet on one master: mark the test with @three_masters or @single_master"
 
     def with_disk_cache(self, name, options=""):

@@ -182,7 +182,7 @@ def packages_stop_what_they_remove(c):
     s3.run("dpkg -i cairn-chunkserver_*.deb; systemctl enable --now cairn-chunkserver")
 
     desk.run("umount /mnt/fstab; seq 1000000 >/mnt/cairn/written; dpkg -r cairn-chunkserver cairn-master cairn")
-    assert " fuse.cairn " not in desk.run("cat /proc/mounts")
+    assert ".cairn " not in desk.run("cat /proc/mounts")
     desk.run("dpkg -i cairn*.deb; systemctl start cairn-mount@mnt-cairn; seq 1000000 | cmp - /mnt/cairn/written")
 
 

@@ -205,7 +205,7 @@ def umount_names_the_copies_of_a_mount(cluster):
     run(["mount", "--bind", mnt, bound])
     cluster.mounts.append(bound)
     # The new namespace lets go of the mounts of other tests.
-    script = 'findmnt -rn -t fuse.cairn -o TARGET | grep -vxF "$0" | xargs -rn1 umount -lc 2>/dev/null; echo ready; exec cat'
+    script = 'findmnt -rn -t fuse.cairn,fuseblk.cairn -o TARGET | grep -vxF "$0" | xargs -rn1 umount -lc 2>/dev/null; echo ready; exec cat'
     with subprocess.Popen(["unshare", "-m", "sh", "-c", script, mnt], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as container:
         container.stdout.readline()
         said = run([CAIRN, "umount", mnt]).stdout

@@ -40,7 +40,7 @@ constexpr std::chrono::milliseconds kTestTime = 2 * kTestPatience;
   Result<std::vector<MountRecord>> mounts = list_mounts(*disk);
   for (const KernelMount& mount : kernel_mounts()) {
     if (mount.mountpoint != mountpoint) continue;
-    KernelConnection connection(mount.device_minor, mountpoint);
+    KernelConnection connection(mount.device_number, mountpoint);
     connection.abort();
     connection.detach();
   }

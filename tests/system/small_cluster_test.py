@@ -60,7 +60,7 @@ def the_cluster_is_created(c):
     c.do_next("cairn join")
     c.wait_until("desk", "cairn status | grep 'survives: .*any 2 machines; 1 of 3 masters'")
     for name in NODES:
-        c.hosts[name].run("test -e /disk1/cairn/IDENTITY; findmnt -t fuse.cairn /mnt/cairn")
+        c.hosts[name].run("test -e /disk1/cairn/IDENTITY; findmnt -t fuse.cairn,fuseblk.cairn /mnt/cairn")
     c.hosts["node1"].run("cp -a /usr/share/doc/cairn /mnt/cairn/docs; cairn sync")
 
 

@@ -27,7 +27,7 @@ done"""
 
 def start_job(c, name):
     c.hosts[name].write("/root/job", JOB)
-    c.hosts[name].run("findmnt -t fuse.cairn /mnt/cairn; systemd-run --unit job bash /root/job")
+    c.hosts[name].run("findmnt -t fuse.cairn,fuseblk.cairn /mnt/cairn; systemd-run --unit job bash /root/job")
 
 
 def all_jobs_advance(c):

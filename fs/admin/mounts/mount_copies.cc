@@ -10,12 +10,12 @@
 
 namespace cairn {
 
-std::vector<std::string> find_mount_copies(uint32_t device_minor) {
+std::vector<std::string> find_mount_copies(uint32_t device_number) {
   std::vector<std::string> places;
   std::set<int> found;  // mount ids are unique across namespaces
   const auto look_at = [&](int process) {
     for (const KernelMount& mount : parse_mountinfo(read_proc(process, "mountinfo"))) {
-      if (mount.device_minor != device_minor || !found.insert(mount.id).second) continue;
+      if (mount.device_number != device_number || !found.insert(mount.id).second) continue;
       const std::string name = read_proc(process, "comm");
       places.push_back(process == 0 ? mount.mountpoint
                                     : fmt::format("{} in the mount namespace of process {} ({})", mount.mountpoint,

@@ -31,9 +31,8 @@ std::optional<std::string_view> last_line_of(std::string_view log, std::string_v
 
 Result<KernelMount> mount_with_device(const struct statx& file, const std::string& path) {
   const std::vector<KernelMount> mounts = kernel_mounts();
-  auto found = std::ranges::find(mounts, file.stx_dev_minor, &KernelMount::device_minor);
-  if (file.stx_dev_major != 0 || found == mounts.end())
-    return Error(ErrorCode::kNotFound, path + " is not on a Cairn mount");
+  auto found = std::ranges::find(mounts, device_number_of(file), &KernelMount::device_number);
+  if (found == mounts.end()) return Error(ErrorCode::kNotFound, path + " is not on a Cairn mount");
   return *found;
 }
 
@@ -52,7 +51,7 @@ std::optional<MountRecord> record_of(const KernelMount& mount) {
   Result<std::vector<MountRecord>> records = list_mounts(*make_posix_disk());
   if (!records) return std::nullopt;
   for (const KernelMount& place : kernel_mounts()) {
-    if (place.device_minor != mount.device_minor) continue;
+    if (place.device_number != mount.device_number) continue;
     auto record = std::ranges::find_if(
         *records, [&](const MountRecord& one) { return !one.left && one.mountpoint == place.mountpoint; });
     if (record != records->end()) return std::move(*record);

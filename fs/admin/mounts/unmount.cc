@@ -54,9 +54,9 @@ Error not_synced(const KernelMount& mount) {
 }
 
 // Does nothing if no mount of this user has the device.
-Result<void> sync_device(Disk& disk, uint32_t device_minor) {
+Result<void> sync_device(Disk& disk, uint32_t device_number) {
   for (const MountRecord& record : list_mounts(disk).value_or(std::vector<MountRecord>())) {
-    if (!record.left && record.device_minor == device_minor) return run_on_loop(sync_mount, record);
+    if (!record.left && record.device_number == device_number) return run_on_loop(sync_mount, record);
   }
   return {};
 }
@@ -77,7 +77,7 @@ Result<Unmounted> wait_until_ended(Disk& disk, const MountRecord& record, const 
     if (waited_ms % kReportEveryMs != 0) continue;
     if (Result<void> runs = check_not_stopped(record); !runs)
       return Error(runs.code(), what + ": unmounted, but its data may not be durable: " + runs.error().context);
-    const std::vector<std::string> copies = find_mount_copies(record.device_minor);
+    const std::vector<std::string> copies = find_mount_copies(record.device_number);
     // The kernel reuses the number of a device that is gone.
     Result<MountRecord> now = find_mount(disk, record.mountpoint);
     if (!copies.empty() && now && now->process == record.process && !now->left) return leave_to_copies(record, copies);
@@ -145,11 +145,11 @@ Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportSt
   const std::vector<KernelMount> mounts = kernel_mounts();
   const auto place = std::ranges::find(mounts, target, &KernelMount::mountpoint);
   const bool mounted = place != mounts.end();
-  if (mounted && record && record->device_minor == 0) record->device_minor = place->device_minor;
+  if (mounted && record && record->device_number == 0) record->device_number = place->device_number;
   if (!mounted && !record) return Error(ErrorCode::kNotFound, "umount " + mountpoint + ": not a Cairn mount");
   // A bind mount may be the last place of its filesystem.
   if (mounted && !record) {
-    if (Result<void> synced = sync_device(*disk, place->device_minor); !synced) return synced.error();
+    if (Result<void> synced = sync_device(*disk, place->device_number); !synced) return synced.error();
   }
   const std::optional<MountOutcome> outcome = record ? MountOutcome::of_process(record->process.pid) : std::nullopt;
   if (mounted && !unmount_when_idle(target)) {

@@ -13,6 +13,7 @@
 #include "fs/admin/setup/join_rules.h"
 #include "fs/admin/setup/role_join.h"
 #include "fs/admin/trees/mounted_directory.h"
+#include "fs/fuse/kernel_mount.h"
 
 namespace cairn {
 
@@ -41,7 +42,7 @@ Result<void> check_new_directory(const std::string& folder) {
   const stdfs::path disk = stdfs::path(folder).parent_path();
   if (!stdfs::is_directory(disk, ignored))
     return Error(ErrorCode::kNotFound, disk.string() + " is not a directory: create it, and mount the disk there");
-  if (filesystem_of(folder) == "fuse.cairn")
+  if (is_cairn_type(filesystem_of(folder)))
     return Error(ErrorCode::kInvalid, folder + " is on a mount of Cairn: mount the disk or the cluster elsewhere");
   Result<void> fits = check_disk_is_mounted(folder);
   if (fits) fits = check_data_place(folder);

@@ -12,6 +12,7 @@
 #include "fs/admin/setup/join_rules.h"
 #include "fs/admin/setup/role_join.h"
 #include "fs/admin/trees/mounted_directory.h"
+#include "fs/fuse/kernel_mount.h"
 
 namespace cairn {
 
@@ -75,7 +76,7 @@ Result<void> check_mount_works(const std::string& mountpoint) {
   struct statvfs space{};
   if (::statvfs(mountpoint.c_str(), &space) != 0)
     return errno_error(mountpoint + " is mounted, but does not work (see 'cairn doctor')");
-  if (filesystem_of(stdfs::absolute(mountpoint)) == "fuse.cairn") return {};
+  if (is_cairn_type(filesystem_of(stdfs::absolute(mountpoint)))) return {};
   return Error(ErrorCode::kBusy, fmt::format("the mount on {} was detached, or another filesystem covers it: run "
                                              "\"systemctl restart '{}'\" when it is idle",
                                              mountpoint, mount_unit(mountpoint)));

@@ -158,7 +158,7 @@ Result<void> check_same_mount(const std::string& from, const std::string& to) {
   Result<KernelMount> from_mount = mount_of(from), to_mount = mount_of(to);
   if (!from_mount) return from_mount.error();
   if (!to_mount) return to_mount.error();
-  if (from_mount->device_minor != to_mount->device_minor)
+  if (from_mount->device_number != to_mount->device_number)
     return Error(ErrorCode::kCrossDevice, "both files must be on the same mount: " + to + " is on " +
                                               to_mount->mountpoint + ", not on " + from_mount->mountpoint);
   return {};

@@ -71,7 +71,7 @@ std::vector<KernelMount> binds_of(int directory) {
   std::vector<KernelMount> mounts = kernel_mounts();
   std::erase_if(mounts, [&wanted](const KernelMount& mount) {
     struct statx root{};
-    return mount.device_minor != wanted.stx_dev_minor ||
+    return mount.device_number != device_number_of(wanted) ||
            ::statx(AT_FDCWD, mount.mountpoint.c_str(), AT_STATX_DONT_SYNC, STATX_INO, &root) != 0 ||
            root.stx_ino != wanted.stx_ino;
   });
@@ -83,15 +83,15 @@ Result<std::set<uint64_t>> writable_binds(int root, const std::string& mountpoin
   if (::statx(root, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &own) != 0) return errno_error(mountpoint);
   const std::vector<KernelMount> mounts = kernel_mounts();
   const auto top = std::ranges::find(mounts.rbegin(), mounts.rend(), mountpoint, &KernelMount::mountpoint);
-  if (top == mounts.rend() || top->device_minor != own.stx_dev_minor)
+  if (top == mounts.rend() || top->device_number != device_number_of(own))
     return Error(ErrorCode::kAgain, "the mount at " + mountpoint + " has changed");
   std::set<uint64_t> inodes;
   for (const KernelMount& bind : mounts) {
-    if (bind.device_minor != own.stx_dev_minor || bind.read_only || bind.mountpoint == mountpoint) continue;
+    if (bind.device_number != device_number_of(own) || bind.read_only || bind.mountpoint == mountpoint) continue;
     struct statx found{};
     if (::statx(AT_FDCWD, bind.mountpoint.c_str(), AT_STATX_DONT_SYNC, STATX_INO, &found) != 0)
       return errno_error(bind.mountpoint);
-    if (found.stx_dev_major != own.stx_dev_major || found.stx_dev_minor != own.stx_dev_minor)
+    if (device_number_of(found) != device_number_of(own))
       return Error(ErrorCode::kAgain, bind.mountpoint + " was just unmounted, or another mount covers it");
     inodes.insert(found.stx_ino);
   }

@@ -24,8 +24,8 @@ void send_to_mount(char letter, std::string_view rest) {
   (void)::send(STDIN_FILENO, message.data(), message.size(), MSG_NOSIGNAL);  // if the mount is gone, recv() tells
 }
 
-Result<void> send_watches(uint32_t device_minor) {
-  const Result<WatchScan> scan = scan_watches(device_minor);
+Result<void> send_watches(uint32_t device_number) {
+  const Result<WatchScan> scan = scan_watches(device_number);
   if (!scan) return scan.error();
   const uint64_t refused_process = scan->refused_process;
   std::string part(bytes_of_record(refused_process));
@@ -46,7 +46,7 @@ Result<void> carry_out(std::string_view order, ReplayedCalls& calls) {
     return send_watches(leading_number<uint32_t>(fields[0]));
   if (order.front() != helper_protocol::kCall || fields.size() != kCallFields + 1) return ErrorCode::kBadMessage;
   const ReplayedCalls::Mount mount{
-      .ticket = fields[0], .path = fields[1], .minor = leading_number<uint32_t>(fields[2])};
+      .ticket = fields[0], .path = fields[1], .device_number = leading_number<uint32_t>(fields[2])};
   const auto kind = static_cast<ReplayCall::Kind>(leading_number<uint8_t>(fields[3]));
   return calls.make(mount, {.kind = kind,
                             .at = {fields[4], fields[5]},

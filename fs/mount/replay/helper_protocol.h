@@ -18,10 +18,10 @@ inline constexpr size_t kMessageBytesMax = 65'536;
 // Follows the ticket until the replayer has its lock.
 inline constexpr char kAsksForId = '?';
 
-// Ticket, mountpoint, its minor device number, ReplayCall::Kind as a digit, the directory and name of both paths,
+// Ticket, mountpoint, its device number, ReplayCall::Kind as a digit, the directory and name of both paths,
 // ReplayCall::aside, and ReplayCall::opens.
 inline constexpr char kCall = 'c';
-// The mount's minor device number. The parts have numbers (u64): WatchScan::refused_process, and then the inodes.
+// The mount's device number. The parts have numbers (u64): WatchScan::refused_process, and then the inodes.
 inline constexpr char kScan = 's';
 inline constexpr char kPart = 'p';
 inline constexpr char kEnd = 'e';

@@ -76,16 +76,16 @@ bool RealReplayer::is_replayer(uint32_t process) {
 
 Task<Result<void>> RealReplayer::call(ReplayCall call) {
   const std::string kind = std::to_string(std::to_underlying(call.kind));
-  std::string order = order_of(helper_protocol::kCall,
-                               {ticket_, mountpoint_, std::to_string(minor_), kind, call.at.directory, call.at.name,
-                                call.to.directory, call.to.name, call.aside, std::to_string(call.opens.value)});
+  std::string order = order_of(helper_protocol::kCall, {ticket_, mountpoint_, std::to_string(device_number_), kind,
+                                                        call.at.directory, call.at.name, call.to.directory,
+                                                        call.to.name, call.aside, std::to_string(call.opens.value)});
   const Result<std::string> done = co_await replayer_.ask(std::move(order));
   if (!done) co_return done.error();
   co_return Result<void>();
 }
 
 Task<Result<std::vector<InodeId>>> RealReplayer::find_watched() {
-  std::string order = order_of(helper_protocol::kScan, {std::to_string(minor_)});
+  std::string order = order_of(helper_protocol::kScan, {std::to_string(device_number_)});
   const Result<std::string> numbers = co_await scanner_.ask(std::move(order));
   if (!numbers) co_return numbers.error();
   std::string_view rest = *numbers;

@@ -17,7 +17,7 @@ class RealReplayer final : public Replayer {
   // `memory`: the descriptor of the StateMemory, which still belongs to the caller; -1: the mount has none.
   RealReplayer(RealWorld& world, std::string mountpoint, int memory);
 
-  void set_minor(uint32_t minor) { minor_ = minor; }
+  void set_device_number(uint32_t number) { device_number_ = number; }
 
   Task<Result<void>> call(ReplayCall call) override;
   Task<Result<std::vector<InodeId>>> find_watched() override;
@@ -33,7 +33,7 @@ class RealReplayer final : public Replayer {
   const std::string ticket_;
   const OwnedFile own_lock_file_;
   const int lock_file_;
-  uint32_t minor_ = 0;
+  uint32_t device_number_ = 0;
   bool has_logged_refusal_ = false;
   std::set<uint32_t> known_;  // the processes that may have a lock
   HelperProcess replayer_;

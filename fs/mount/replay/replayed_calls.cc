@@ -11,6 +11,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "fs/fuse/kernel_mount.h"
 #include "fs/mount/replay/helper_protocol.h"
 #include "fs/mount/replay/watch_scan.h"
 
@@ -59,7 +60,7 @@ void change_name_aside(const ReplayedCalls::Mount& mount, const OwnedFile& root,
                        const ReplayCall& call) {
   const ReplayCall::Path& path = call.new_name();
   const OwnedFile parent = open_within(root, path.directory, O_PATH | O_DIRECTORY);
-  if (!parent || is_directory_in_use(mount.path, mount.minor, path.directory + '/' + path.name)) return;
+  if (!parent || is_directory_in_use(mount.path, mount.device_number, path.directory + '/' + path.name)) return;
   if (::mkdirat(parent.fd(), call.aside.c_str(), 0) == 0 || errno != EEXIST) return;
   change_name(root, directory, call);
   (void)open_within(parent, path.name, O_PATH | O_NOFOLLOW);
@@ -91,7 +92,7 @@ Result<OwnedFile> ReplayedCalls::open_root(const Mount& mount) {
   struct statx found{};
   if (!root || ::statx(root.fd(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &found) != 0)
     return errno_error(mount.path);
-  if (found.stx_dev_major != 0 || found.stx_dev_minor != mount.minor) return leads_elsewhere(mount.path);
+  if (device_number_of(found) != mount.device_number) return leads_elsewhere(mount.path);
   if (own_id_ == 0) {
     if (!open_within(root, ".", O_PATH) && (errno == ENOSYS || errno == EPERM))
       return Error(ErrorCode::kNotSupported, "openat2 is missing or forbidden: inotify needs Linux 5.6");

@@ -15,7 +15,7 @@ class ReplayedCalls {
   struct Mount {
     std::string ticket;
     std::string path;
-    uint32_t minor = 0;
+    uint32_t device_number = 0;
   };
 
   // Fails if no call can work. The failure of a single call does not count.

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/fuse/kernel_mount.h"
 #include "fs/fuse/leading_number.h"
 
 namespace cairn {
@@ -48,17 +49,17 @@ bool is_shortage(int error) {
 }
 
 // Sends no request to any filesystem.
-bool leads_to_device(const std::filesystem::path& link, uint32_t device_minor) {
+bool leads_to_device(const std::filesystem::path& link, uint32_t device_number) {
   struct statx found{};
-  return ::statx(AT_FDCWD, link.c_str(), AT_STATX_DONT_SYNC, 0, &found) == 0 && found.stx_dev_major == 0 &&
-         found.stx_dev_minor == device_minor;
+  return ::statx(AT_FDCWD, link.c_str(), AT_STATX_DONT_SYNC, 0, &found) == 0 &&
+         device_number_of(found) == device_number;
 }
 
 }  // namespace
 
 // A line is like "inotify wd:1 ino:2a sdev:4b mask:fce" or "fanotify ino:2a sdev:4b mflags:0 mask:2". The major number
 // of a FUSE mount is 0. A fanotify listener that gets descriptors does not count, because it cannot open ghosts.
-void add_watches(std::string_view fdinfo, uint32_t device_minor, std::vector<uint64_t>& inodes) {
+void add_watches(std::string_view fdinfo, uint32_t device_number, std::vector<uint64_t>& inodes) {
   for (const auto part : std::views::split(fdinfo, '\n')) {
     const std::string_view line(part);
     const auto number_after = [line](std::string_view key) {
@@ -66,12 +67,12 @@ void add_watches(std::string_view fdinfo, uint32_t device_minor, std::vector<uin
       return at == std::string_view::npos ? 0 : leading_number<uint64_t>(line.substr(at + key.size()), kHexadecimal);
     };
     if (line.starts_with("fanotify flags:") && (number_after(" flags:") & kFanotifyReportsHandles) == 0) return;
-    if (number_after(" sdev:") == device_minor && number_after(" ino:") != 0) inodes.push_back(number_after(" ino:"));
+    if (number_after(" sdev:") == device_number && number_after(" ino:") != 0) inodes.push_back(number_after(" ino:"));
   }
 }
 
 // Other errors than a shortage are normal, because processes come and go. A process that has just ended gives EACCES.
-Result<WatchScan> scan_watches(uint32_t device_minor) {
+Result<WatchScan> scan_watches(uint32_t device_number) {
   WatchScan found;
   int shortage = 0;
   const auto check = [&](int error, const std::filesystem::path& process) {
@@ -88,7 +89,7 @@ Result<WatchScan> scan_watches(uint32_t device_minor) {
       if (!file) check(errno, process);
       std::string fdinfo;
       std::getline(file, fdinfo, '\0');
-      add_watches(fdinfo, device_minor, found.inodes);
+      add_watches(fdinfo, device_number, found.inodes);
       if (!found.inodes.empty() && found.inodes.back() != 0) found.inodes.push_back(0);
     };
     check(each_entry(process / "fd", scan_descriptor), process);
@@ -99,7 +100,7 @@ Result<WatchScan> scan_watches(uint32_t device_minor) {
 }
 
 // Bind mounts and containers show other paths. There, each directory of the mount with the same name counts.
-bool is_directory_in_use(const std::string& mountpoint, uint32_t device_minor, const std::string& directory) {
+bool is_directory_in_use(const std::string& mountpoint, uint32_t device_number, const std::string& directory) {
   const std::filesystem::path path = (std::filesystem::path(mountpoint) / directory).lexically_normal();
   const std::string inside = path.native() + '/', in_mount = mountpoint + '/';
   const std::string component = '/' + path.filename().native() + '/';
@@ -107,7 +108,7 @@ bool is_directory_in_use(const std::string& mountpoint, uint32_t device_minor, c
   const auto look_at = [&](const std::filesystem::path& link) {
     const std::string target = target_of_link(link).value_or("") + '/';
     if (target.starts_with(inside)) is_used = true;
-    if (!target.starts_with(in_mount) && target.contains(component) && leads_to_device(link, device_minor))
+    if (!target.starts_with(in_mount) && target.contains(component) && leads_to_device(link, device_number))
       is_used = true;
   };
   const int error = each_process([&](const std::filesystem::path& process) {

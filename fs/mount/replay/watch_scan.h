@@ -17,12 +17,12 @@ struct WatchScan {
 };
 
 // Blocking: it may wait for a process that waits for the mount. Fails if this process lacks descriptors or memory.
-Result<WatchScan> scan_watches(uint32_t device_minor);
+Result<WatchScan> scan_watches(uint32_t device_number);
 // Parses a file in /proc/PID/fdinfo. Pure.
-void add_watches(std::string_view fdinfo, uint32_t device_minor, std::vector<uint64_t>& inodes);
+void add_watches(std::string_view fdinfo, uint32_t device_number, std::vector<uint64_t>& inodes);
 
 // Whether any process has its working directory, its root, its program or a descriptor in this directory, whose path
 // begins at the mountpoint. Blocking like scan_watches(), and blind to the same processes. In doubt, it is true.
-bool is_directory_in_use(const std::string& mountpoint, uint32_t device_minor, const std::string& directory);
+bool is_directory_in_use(const std::string& mountpoint, uint32_t device_number, const std::string& directory);
 
 }  // namespace cairn

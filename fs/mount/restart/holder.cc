@@ -112,7 +112,7 @@ class Holder {
     }
     const Mount& mount = found->second;
     const char* state = mount.watchdog >= 0 ? "served" : "waiting";
-    send_message(from, fmt::format("{} {}{}", state, mount.files.device_minor, mount.adopted ? " standby" : ""),
+    send_message(from, fmt::format("{} {}{}", state, mount.files.device_number, mount.adopted ? " standby" : ""),
                  mount.files.all());
   }
 
@@ -147,12 +147,12 @@ class Holder {
   void keep(int from, SocketMessage& message) {
     const size_t space = message.rest.find(' ');
     if (space == std::string::npos) return;
-    const uint32_t device_minor = leading_number<uint32_t>(message.rest);
+    const uint32_t device_number = leading_number<uint32_t>(message.rest);
     const std::string mountpoint = message.rest.substr(space + 1);
     Mount& mount = mounts_[mountpoint];
     mount.files.close();
     if (mount.claimant >= 0) send_message(mount.claimant, "refused it was mounted again");
-    mount = {.files = MountFiles::take(std::move(message.files), device_minor), .watchdog = from};
+    mount = {.files = MountFiles::take(std::move(message.files), device_number), .watchdog = from};
     log_info("hold.keeping", "mountpoint={}", quoted(mountpoint));
   }
 

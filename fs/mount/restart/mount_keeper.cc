@@ -36,7 +36,7 @@ class SystemdKeeper final : public MountKeeper {
       const std::string_view name(part);
       if (name.starts_with(kDevice)) {
         offer.files.device = fd;
-        offer.files.device_minor = leading_number<uint32_t>(name.substr(kDevice.size()));
+        offer.files.device_number = leading_number<uint32_t>(name.substr(kDevice.size()));
       }
       if (name == "memory") offer.files.memory = fd;
       if (name == "abort") offer.files.control[0] = fd;
@@ -65,7 +65,7 @@ class SystemdKeeper final : public MountKeeper {
     return {{"memory", files.memory},
             {"abort", files.control[0]},
             {"waiting", files.control[1]},
-            {fmt::format("{}{}", kDevice, files.device_minor), files.device}};
+            {fmt::format("{}{}", kDevice, files.device_number), files.device}};
   }
 };
 
@@ -147,7 +147,7 @@ class HoldKeeper final : public MountKeeper {
   }
   void send_files() {
     if (files_)
-      send_message(connection_.fd(), fmt::format("keep {} {}", files_->device_minor, mountpoint_), files_->all());
+      send_message(connection_.fd(), fmt::format("keep {} {}", files_->device_number, mountpoint_), files_->all());
   }
 
   const std::string socket_;

@@ -12,6 +12,7 @@
 #include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/runtime/boot_clock.h"
+#include "fs/fuse/kernel_mount.h"
 #include "fs/fuse/leading_number.h"
 #include "fs/mount/exec_arguments.h"
 
@@ -25,10 +26,10 @@ constexpr Duration kOutcomeWait = std::chrono::minutes(5);
 constexpr size_t kPrintedBytesMax = 2000;
 constexpr std::string_view kCheckPassed = "ready\n";
 
-bool is_on_mount(int program, uint32_t device_minor) {
+bool is_on_mount(int program, uint32_t device_number) {
   struct statx file{};
-  return ::statx(program, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &file) == 0 && file.stx_dev_major == 0 &&
-         file.stx_dev_minor == device_minor;
+  return ::statx(program, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &file) == 0 &&
+         device_number_of(file) == device_number;
 }
 }  // namespace
 
@@ -72,7 +73,7 @@ Result<void> Remounts::begin_check() {
   if (!is_in_own_pid_namespace(request_.requester.fd()))
     return Error(ErrorCode::kPermission,
                  "the command must run in the same container as the mount, or both outside of one");
-  if (is_on_mount(request_.program.fd(), files_.device_minor))
+  if (is_on_mount(request_.program.fd(), files_.device_number))
     return Error(ErrorCode::kInvalid, "the program is stored on the mount itself: copy it to another filesystem");
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0) return errno_error("pipe");

@@ -14,12 +14,12 @@ constexpr Duration kStarted = std::chrono::seconds(2);  // a process that crashe
 constexpr std::string_view kReason = "reason=";         // the last key: its value may contain commas
 }  // namespace
 
-MountFiles MountFiles::take(std::vector<OwnedFile> files, uint32_t device_minor) {
+MountFiles MountFiles::take(std::vector<OwnedFile> files, uint32_t device_number) {
   files.resize(4);
   return {.device = files[0].release(),
           .memory = files[1].release(),
           .control = {files[2].release(), files[3].release()},
-          .device_minor = device_minor};
+          .device_number = device_number};
 }
 
 bool MountFiles::connected() const {
@@ -45,7 +45,7 @@ std::string to_text(const Succession& succession) {
   return fmt::format(
       "device={},memory={},abort={},waiting={},minor={},planned={:d},own_fault={:d},failed_starts={},since_ns={},"
       "session={},previous_program={},requester={},keeper={},credentials={},{}{}",
-      files.device, files.memory, files.control[0], files.control[1], files.device_minor, succession.planned,
+      files.device, files.memory, files.control[0], files.control[1], files.device_number, succession.planned,
       succession.own_fault, succession.failed_starts, succession.since.time_since_epoch().count(),
       static_cast<int64_t>(succession.session.value), succession.previous_program, succession.requester,
       succession.keeper, succession.credentials, kReason, succession.reason);
@@ -65,7 +65,7 @@ Result<Succession> parse_succession(std::string_view text) {
   return Succession{.files = {.device = file("device"),
                               .memory = file("memory"),
                               .control = {file("abort"), file("waiting")},
-                              .device_minor = static_cast<uint32_t>(numbers["minor"])},
+                              .device_number = static_cast<uint32_t>(numbers["minor"])},
                     .reason = std::string(text.substr(std::min(reason + kReason.size(), text.size()))),
                     .planned = numbers["planned"] != 0,
                     .own_fault = numbers["own_fault"] != 0,

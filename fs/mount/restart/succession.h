@@ -20,11 +20,11 @@ struct MountFiles {
   int device = -1;                     // /dev/fuse
   int memory = -1;                     // StateMemory
   std::array<int, 2> control{-1, -1};  // KernelConnection::Files
-  uint32_t device_minor = 0;
+  uint32_t device_number = 0;
 
   std::array<int, 4> all() const { return {device, memory, control[0], control[1]}; }
   // From a message with all(), without those that are missing.
-  static MountFiles take(std::vector<OwnedFile> files, uint32_t device_minor);
+  static MountFiles take(std::vector<OwnedFile> files, uint32_t device_number);
   // False once the kernel has ended the connection.
   bool connected() const;
   void close();

@@ -12,7 +12,7 @@
 
 {{- /* Cairn's class can become the default one after the installation. Takes (list $ "DIRECTORY_OF_THE_SERVER"). */}}
 {{- define "cairn.checkDisk" -}}
-if [ ! -e {{ last . }} ] && grep -q '\.{{ include "cairn.domain" (list (first .) "master") }}.* /data fuse.cairn ' /proc/mounts; then
+if [ ! -e {{ last . }} ] && grep -q '\.{{ include "cairn.domain" (list (first .) "master") }}.* /data fuse[a-z]*\.cairn ' /proc/mounts; then
   echo "This server's disk is a volume of its own cluster. Upgrade with another servers.storageClass, and then delete this pod and its PVC."
   exit 1
 fi

@@ -16,7 +16,7 @@ TEST(KernelMounts, AreThoseOfCairnWithTheirNamesUnescaped) {
   ASSERT_EQ(3u, mounts.size());
   EXPECT_EQ("/mnt/my files", mounts[0].mountpoint);
   EXPECT_EQ("cairn#a:9400,b:9400", mounts[0].source);
-  EXPECT_EQ(39u, mounts[0].device_minor);
+  EXPECT_EQ(39u, mounts[0].device_number);
   EXPECT_EQ(0u, mounts[0].user);
   EXPECT_FALSE(mounts[0].read_only);
   EXPECT_EQ("[::1]:9400", masters_of_source(mounts[1].source));
@@ -24,6 +24,19 @@ TEST(KernelMounts, AreThoseOfCairnWithTheirNamesUnescaped) {
   EXPECT_TRUE(mounts[1].read_only);
   EXPECT_EQ("/readable\\", mounts[2].mountpoint);
   EXPECT_FALSE(mounts[2].read_only);
+}
+
+TEST(KernelMounts, AMountOnAGateDoesNotShareItsNumberWithAnother) {
+  const std::vector<KernelMount> mounts = parse_mountinfo(
+      "42 27 7:0 / /a rw - fuseblk.cairn cairn#a:1 rw,user_id=0,blksize=4096\n"
+      "43 27 7:39 / /b rw - fuseblk.cairn cairn#a:1 rw,user_id=0,blksize=4096\n"
+      "44 27 0:39 / /c rw - fuse.cairn cairn#a:1 rw,user_id=0\n"
+      "45 27 7:1 / /ntfs rw - fuseblk /dev/loop1 rw,user_id=0\n");
+  ASSERT_EQ(3U, mounts.size());
+  EXPECT_EQ(7'340'032U, mounts[0].device_number);  // its name in /sys/fs/fuse/connections
+  EXPECT_EQ("7:39", device_text(mounts[1].device_number));
+  EXPECT_TRUE(is_gate_device(mounts[1].device_number));
+  EXPECT_FALSE(is_gate_device(mounts[2].device_number));
 }
 
 TEST(KernelMounts, BrokenLinesAreLeftOut) {

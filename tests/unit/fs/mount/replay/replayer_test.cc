@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fs/fuse/kernel_mount.h"
 #include "fs/mount/replay/real_replayer.h"
 #include "fs/mount/replay/replayed_calls.h"
 #include "fs/mount/replay/watch_scan.h"
@@ -51,8 +52,8 @@ TEST(ReplayedCallsTest, NeverReachAnotherFilesystem) {
   ReplayedCalls calls;
   struct stat found{};
   ASSERT_EQ(::stat(top.c_str(), &found), 0);
-  EXPECT_FALSE(
-      calls.make({"ticket", top, minor(found.st_dev)}, {.kind = ReplayCall::Kind::kRemoveDirectory, .at = {".", "d"}}));
+  EXPECT_FALSE(calls.make({"ticket", top, device_number_of(major(found.st_dev), minor(found.st_dev))},
+                          {.kind = ReplayCall::Kind::kRemoveDirectory, .at = {".", "d"}}));
   EXPECT_EQ(std::filesystem::remove_all(top), 2U);
 }
 

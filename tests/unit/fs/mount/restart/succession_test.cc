@@ -6,7 +6,7 @@ namespace cairn {
 namespace {
 
 TEST(Succession, SurvivesItsTextAndKeysOfLaterReleases) {
-  const Succession given{.files = {.device = 3, .memory = 4, .control = {5, -1}, .device_minor = 77},
+  const Succession given{.files = {.device = 3, .memory = 4, .control = {5, -1}, .device_number = 77},
                          .reason = "crash: a=b, c",
                          .own_fault = true,
                          .failed_starts = 2,
