@@ -168,6 +168,7 @@ class Client final : public FileSystem {
                                     uint64_t length, StillWanted wanted) override {
     return ops::copy_range(*this, from, from_offset, to, to_offset, length, std::move(wanted));
   }
+  bool has_durable_close() const override { return !options.names_local && view.kernel() != nullptr; }
   Task<Result<void>> flush(HandleId handle, RequestId request = 0) override {
     return ops::flush(*this, handle, request);
   }

@@ -7,7 +7,7 @@
 // Durability (docs/consistency.md): write() returns when this mount has the data, which it soon sends to all replicas.
 // flush() (close) returns when all replicas have it in memory, so that kNoSpace and kIo are reported here at the
 // latest; small files may skip this if there is certainly enough space. fsync() returns when all replicas and the
-// masters have everything on disk.
+// masters have everything on disk. So does flush() if has_durable_close().
 #pragma once
 
 #include <cstdint>
@@ -370,6 +370,9 @@ class FileSystem {
   // Ranges in which two sealed chunks are certainly equal, because they share the blocks on a disk.
   virtual Task<ChunkRanges> shared_ranges(ChunkLocation one, ChunkLocation other);
 
+  // Whether the flush() of a handle that can write makes the file durable. That holds for a kernel's calls without
+  // ClientOptions::names_local. Commands sync their files themselves.
+  virtual bool has_durable_close() const { return false; }
   virtual Task<Result<void>> flush(HandleId handle, RequestId request = 0) = 0;
   virtual Task<Result<void>> fsync(HandleId handle, bool data_only, RequestId request = 0) = 0;
   virtual Task<Result<void>> fsync_directory(InodeId directory, RequestId request = 0) = 0;

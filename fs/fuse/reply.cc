@@ -130,7 +130,7 @@ void RequestGate::interrupted(uint64_t number) {
 std::vector<Reply*> RequestGate::doubtful() {
   std::vector<Reply*> out;
   for (Reply& reply : replies_) {
-    if (reply.wanted() && (reply.interrupted_ || reply.may_end_)) out.push_back(&reply);
+    if (reply.wanted() && (reply.interrupted_ || reply.may_end())) out.push_back(&reply);
   }
   return out;
 }
@@ -154,7 +154,7 @@ Reply::Reply(Reply&& other) noexcept
       clock_(other.clock_),
       started_(other.started_),
       interrupted_(other.interrupted_),
-      may_end_(other.may_end_),
+      exit_wait_(other.exit_wait_),
       can_be_repeated_(other.can_be_repeated_),
       given_up_(other.given_up_),
       was_limited_(other.was_limited_),
@@ -184,9 +184,9 @@ void Reply::when_interrupted(std::function<void()> callback) {
   }
 }
 
-void Reply::caller_may_end() {
+void Reply::caller_may_end(Duration exit_wait) {
   if (!wanted()) return;
-  may_end_ = true;
+  exit_wait_ = exit_wait;
   if (gate_->when_doubtful_) gate_->when_doubtful_();
 }
 

@@ -79,9 +79,10 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   // must not answer the request itself.
   void when_interrupted(std::function<void()> callback);
   // Call it if the caller may be exiting: the kernel closes the files of a program that exits, and then reports no
-  // signals.
-  void caller_may_end();
-  bool may_end() const { return may_end_; }
+  // signals. Such a caller is released after `exit_wait`, or immediately if a signal has killed it.
+  void caller_may_end(Duration exit_wait);
+  bool may_end() const { return exit_wait_.has_value(); }
+  Duration exit_wait() const { return exit_wait_.value_or(Duration::zero()); }
   // The caller has received a signal, and there is no callback for it.
   bool interrupted() const { return interrupted_; }
   // The call has taken effect, and would do so again if the program repeated it after EINTR. It ends early only if its
@@ -135,7 +136,7 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   const Clock* clock_;
   TimePoint started_;
   bool interrupted_ = false;
-  bool may_end_ = false;
+  std::optional<Duration> exit_wait_;
   bool can_be_repeated_ = true;
   bool given_up_ = false;
   bool was_limited_ = false;

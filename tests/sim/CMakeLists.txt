@@ -62,6 +62,7 @@ cairn_test(sim_test
     damaged_tables_test.cc
     data_sync_test.cc
     dead_writer_test.cc
+    durable_close_test.cc
     end_to_end_test.cc
     exports_test.cc
     fast_network_test.cc

@@ -270,9 +270,10 @@ void SimKernel::wake(std::shared_ptr<Promise<bool>> promise, bool late) {
 // Reading most files in /proc waits for a running execve() (see KernelDevice::about()).
 std::string SimKernel::about(int thread, const char* file) {
   std::string name = file;
-  if (name == "status" && killed_.contains(static_cast<uint32_t>(thread)))
-    return "Name:\tapplication\nFDSize:\t64\nSigPnd:\t0000000000000100\n";
-  if (name == "status") return "Name:\tapplication\nFDSize:\t64\nSigPnd:\t0000000000000000\n";
+  if (name == "status") {
+    const int pending = killed_.contains(static_cast<uint32_t>(thread)) ? 0x100 : 0;
+    return fmt::format("Name:\tapplication\nFDSize:\t{}\nSigPnd:\t{:016x}\n", is_exiting_ ? 0 : 64, pending);
+  }
   if (name == "uid_map" || name == "gid_map") return "0 0 4294967295\n";
   if (executing_.contains(static_cast<uint32_t>(thread)))
     hangs_ = fmt::format("/proc/{}/{} waits for an execve() that waits for an answer", thread, name);

@@ -189,6 +189,8 @@ class SimKernel final : public KernelDevice {
   void interrupt(const SignalPtr& signal);
   // Sends SIGKILL to all threads that wait for the mount's process. Needs SimKernelSettings::thread.
   void kill_waiting();
+  // From now on, /proc shows all threads as exiting.
+  void begin_exit() { is_exiting_ = true; }
   // Linux drops a name without a validity time after its last use (fuse_dentry_delete()). The model does so only here.
   // `all`: also those with a validity time, as under memory pressure.
   void drop_untimed_names(bool all = false);
@@ -340,6 +342,7 @@ class SimKernel final : public KernelDevice {
   uint64_t next_unique_ = 2;
   std::set<uint32_t> executing_;  // threads in execve()
   std::set<uint32_t> killed_;     // threads
+  bool is_exiting_ = false;
   uint32_t next_thread_ = 1000;
   std::string hangs_;
   uint64_t answers_ = 0;

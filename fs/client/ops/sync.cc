@@ -41,6 +41,16 @@ bool may_be_left(Client& client, const Inode& inode) {
          client.free_space.take(bytes + inode.writer()->unopened_bytes(), now);
 }
 
+// As on NFS, this includes the writes of other handles. Lost data is left to the handle's errors.
+Task<Result<void>> close_durably(Client& client, Inode& inode, RequestId request) {
+  Result<void> synced;
+  if (inode.writer()->uncommitted()) synced = co_await inode.writer()->sync_for_close(request);
+  // The mount's previous process may have changed names locally.
+  if (synced && inode.in_journal)
+    synced = co_await client.journal.wait_told(inode.id(), client.for_writers.deadline(request));
+  co_return synced;
+}
+
 // Whether the file is certainly outside one of these trees with quotas.
 Task<bool> is_outside(Client& client, const Inode& file, const std::vector<InodeId>& trees) {
   if (trees.empty()) co_return false;
@@ -134,7 +144,11 @@ Task<Result<void>> flush(Client& client, HandleId id, RequestId request) {
   if (!handle->flags.write || !inode.writer()) co_return client.handles.check(id, FileLosses::Call::kClose);
   Using use(inode);
   Result<void> flushed;
-  if (!may_be_left(client, inode)) flushed = co_await inode.writer()->flush(request);
+  if (client.has_durable_close()) {
+    flushed = co_await close_durably(client, inode, request);
+  } else if (!may_be_left(client, inode)) {
+    flushed = co_await inode.writer()->flush(request);
+  }
   if (flushed) flushed = co_await inode.writer()->show_pages();
   Result<void> unseen = client.handles.check(id, FileLosses::Call::kClose);
   co_return flushed ? std::move(unseen) : std::move(flushed);

@@ -428,6 +428,13 @@ Task<Result<void>> FileWriter::fsync(bool data_only, RequestId request) {
   co_return synced;
 }
 
+// Most small files are closed once, and sealing them now saves a second commit. But the kernel also reports the close
+// of each duplicate of a descriptor, and a write after a seal costs a version bump. So only the first close seals.
+Task<Result<void>> FileWriter::sync_for_close(RequestId request) {
+  const bool seals = handles_ == 1 && chunks_.size() <= 1 && !std::exchange(has_sealed_for_close_, true);
+  return committer_.sync(seals ? Committer::Kind::kSeal : Committer::Kind::kAll, request);
+}
+
 Task<Result<FileWriter::HeldTime>> FileWriter::hold_time() {
   Semaphore::Permit no_commits = co_await committer_.pause();
   if (!pending_.mtime()) co_return HeldTime();

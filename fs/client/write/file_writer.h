@@ -95,6 +95,8 @@ class FileWriter {
   // For a program's fsync: what was written survives this mount. The commit may follow later (Committer::Kind).
   // `data_only`: fdatasync.
   Task<Result<void>> fsync(bool data_only, RequestId request = 0);
+  // For a durable close: like sync(). It leaves no commit for later, so the file's times are final.
+  Task<Result<void>> sync_for_close(RequestId request);
   // Makes everything durable, and reports it to the masters. Succeeds after an earlier loss.
   Task<Result<void>> sync() { return committer_.sync(Committer::Kind::kAll); }
   // Like sync(), and seals all chunks (Committer). Succeeds without sealing if the file is written meanwhile.
@@ -244,6 +246,7 @@ class FileWriter {
   uint32_t writing_pages_ = 0;  // calls of write_pages() and decode_for_pages() in progress
   bool pages_unseen_ = false;   // some were written without the lease: other mounts may still have old ones
   bool replaying_ = false;      // data of the previous process is not all collected yet
+  bool has_sealed_for_close_ = false;
   uint32_t waiting_for_link_ = 0;
   TimePoint written_at_;        // time of the last change
 

@@ -63,7 +63,8 @@ Task<void> CallerWatch::look_for_stopped_transfers() {
 // A rate limit must cause no error. So the Throttle releases such a call, and its time begins then.
 bool CallerWatch::must_be_let_go(const Reply& reply) const {
   if (reply.is_limited()) return false;
-  if (reply.may_end() && callers_.is_ending(reply.caller())) return true;
+  if (reply.may_end() && callers_.is_ending(reply.caller()))
+    return tasks_.clock().now() - reply.started() >= reply.exit_wait() || callers_.fate(reply.caller()) != Fate::kLives;
   if (!reply.interrupted()) return false;
   const CallerState state = callers_.state(reply.caller());
   if (state != CallerState::kAskedToStop || !reply.can_be_repeated()) return state == CallerState::kKilled;

@@ -311,7 +311,8 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
 }
 
 Task<void> flush(Mount& mount, Reply reply, uint64_t handle, uint64_t lock_owner) {
-  reply.caller_may_end();
+  // Many programs leave the close of their output to their exit. It cannot be interrupted, so its wait needs a limit.
+  reply.caller_may_end(mount.file_system.has_durable_close() ? mount.request_timeout : Duration::zero());
   // The locks must not be released after the answer: the kernel gives an exited process's number to the next one.
   reply.before_giving_up([&] { mount.tasks.spawn(mount.file_system.release_locks(handle, lock_owner)); });
   Result<void> flushed = co_await mount.file_system.flush(handle, reply.number());
