@@ -1,11 +1,13 @@
 // A chunkserver returns with a snapshot of its disk, from before its open chunks were overwritten. Its replicas have
 // the right version, and must still never be read. The audit is off, so that it cannot help.
+#include <array>
 #include <gtest/gtest.h>
 #include <string>
 #include <vector>
 
 #include "chunkserver/store/identity.h"
 #include "tests/sim/end_to_end.h"
+#include "tests/sim/repair_fixture.h"
 #include "tests/sim/server_image.h"
 
 namespace cairn {
@@ -81,6 +83,24 @@ class OldServerDisk : public EndToEnd {
     cluster_.server(1).crash(Crash::kProcess);
     cluster_.server(2).crash(Crash::kProcess);
   }
+  // The masters never hear of the overwrites, and only the server with the old disk returns.
+  void lose_writer_and_reset_disk(Crash crash) {
+    cluster_.block_masters(cluster_.mount_node(0));
+    write_all('n');
+    cluster_.mount_node(0).crash(Crash::kProcess);
+    stop_other_servers();
+    cluster_.server(0).crash(crash);
+    cluster_.simulator().run_for(5s);
+    snapshot_.write_to(cluster_.server(0).memory_disk());
+    cluster_.start_server(0);
+  }
+  void expect_recovery_to_wait() {
+    cluster_.simulator().run_for(30s);
+    EXPECT_EQ(read_all(), "!!!!!!");
+    cluster_.start_server(1);
+    cluster_.simulator().run_for(5s);
+    EXPECT_EQ(read_all(), "nnnnnn");
+  }
   void expect_repair() {
     cluster_.simulator().unblock_all();
     cluster_.simulator().run_for(75s);  // open chunks avoid a server for a minute after it has delayed a writer
@@ -148,6 +168,41 @@ TEST_F(OldServerDisk, TheRecoveryOfADeadWriterKeepsWhatItHasSynced) {
   snapshot_.write_to(cluster_.server(0).memory_disk());
   cluster_.start_server(0);
   expect_repair();
+}
+
+TEST_F(OldServerDisk, AServerWithoutAProofDoesNotDecideARecoveryAlone) {
+  lose_writer_and_reset_disk(Crash::kProcess);
+  expect_recovery_to_wait();
+}
+
+// The first leader gives the server a proof, which the second one accepts.
+TEST_F(OldServerDisk, ARebootedServerDoesNotDecideARecoveryAloneUnderANewLeader) {
+  lose_writer_and_reset_disk(Crash::kPower);
+  cluster_.simulator().run_for(3s);
+  cluster_.restart_leader(Crash::kProcess);
+  expect_recovery_to_wait();
+}
+
+TEST_F(OldServerDisk, ARestartedServerDecidesARecoveryWhenTheOthersAreRemoved) {
+  const std::array others{cluster_.chunk_server(1)->server(), cluster_.chunk_server(2)->server()};
+  lose_writer_and_reset_disk(Crash::kPower);
+  cluster_.simulator().run_for(1min);
+  for (const ServerId server : others) {
+    const auto removed = cluster_.run<Result<RemoveServerReply>>(1, [&](FS&) {
+      return ask_server(cluster_.mount_node(1), *parse_address(cluster_.leader_address()),
+                        RemoveServerRequest{.server = server});
+    });
+    ASSERT_DONE(removed);
+  }
+  EXPECT_EQ(read_all(), "oooooo");
+}
+
+TEST_F(OldServerDisk, AServerThatHasNotRestartedDecidesARecoveryAlone) {
+  write_all('n');
+  cluster_.mount_node(0).crash(Crash::kProcess);
+  stop_other_servers();
+  cluster_.simulator().run_for(30s);
+  EXPECT_EQ(read_all(), "nnnnnn");
 }
 
 TEST_F(OldServerDisk, ReadsFailIfOnlyOldReplicasAreLeft) {

@@ -17,6 +17,7 @@ void Comparisons::begin(ServerId server, bool proven) {
   LiveServer& live = *room_.servers.find(server);
   live.ask_again = live.reported = false;
   live.proven = proven;
+  if (!proven) live.compared = kNever;
   tasks_.spawn(run({.server = server, .incarnation = live.incarnation}, proven, ++newest_[server]));
 }
 
@@ -56,6 +57,7 @@ void Comparisons::finish(ChunkPass& pass, bool proven) {
   }
   LiveServer& live = *room_.servers.find(pass.server);
   live.reported = live.proven = true;
+  if (live.compared == kNever) live.compared = room_.now();
   // This comes last, because it may ask for another report.
   if (room_.core.machine().restore()) restored_.note_unknown(pass.server, std::move(pass.unknown));
   room_.work.notify_all();

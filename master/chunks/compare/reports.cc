@@ -116,6 +116,7 @@ Task<Result<RegisterServerReply>> Reports::register_server(RegisterServerRequest
   if (!result) co_return result.error();
   room_.servers.registered(request);
   comparisons_.begin(request.server, proven);
+  if (result->is_new) room_.servers.find(request.server)->compared = TimePoint::min();  // it has confirmed no writes
   log_info("master.server_registered", "server={} address={} incarnation={} new={} rebooted={} proven={}",
            request.server, request.address, request.incarnation, result->is_new, result->rebooted, proven);
   came_();

@@ -1,6 +1,7 @@
 #include "master/chunks/compare/sequences.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "common/base/part_id.h"
@@ -146,6 +147,27 @@ bool needs_comparing(const ChunkRoom& room, const ChunkRecord& chunk) {
   return chunk.sequence == 0 || std::ranges::any_of(chunk.replicas, [&room](const ReplicaRecord& replica) {
            return room.servers.alive(replica.server) && !room.servers.find(replica.server)->proven;
          });
+}
+
+// Only this leader knows of a registration without a proof, but every leader sees a restart of the machine.
+Result<void> check_decides_alone(const ChunkRoom& room, ChunkId id, const ChunkRecord& chunk, ServerId server) {
+  auto others = chunk.replicas | std::views::filter([server](const ReplicaRecord& replica) {
+                  return replica.server != server && replica.state == ReplicaState::kCurrent;
+                });
+  if (others.empty()) return {};
+  const LiveServer* live = room.servers.find(server);
+  const ReplicaRecord* own = chunk.replica_on(server);
+  const Result<ServerRecord> record = room.core.machine().server(server);
+  // A comparison finds an outdated replica of an open chunk only while another server with that chunk runs.
+  const auto has_run_since = [&](const ReplicaRecord& replica) {
+    const LiveServer* other = room.servers.find(replica.server);
+    return other != nullptr && other->beat > live->compared;
+  };
+  const bool same_boot = live != nullptr && own != nullptr && record && replica_verified(chunk, *own, *record);
+  if (same_boot && (live->compared == TimePoint::min() || std::ranges::any_of(others, has_run_since))) return {};
+  return Error(ErrorCode::kTooFewReplicas, "only a restarted chunkserver has answered for chunk " + to_string(id) +
+                                               ": start chunkserver " + to_string(others.front().server) +
+                                               ", or remove it");
 }
 
 Task<Result<ComparedReplicas>> compare_replicas(ChunkRoom* room, std::vector<ChunkEntry> chunks) {

@@ -24,6 +24,10 @@ bool may_be_outdated(const ReplicaStatus& status, const ChunkRecord& chunk, bool
 // is still being compared.
 bool needs_comparing(const ChunkRoom& room, const ChunkRecord& chunk);
 
+// Whether the replica on `server` may be the only one in the recovery of an open chunk ("Versions" 7). kTooFewReplicas
+// if its disk may have returned to an earlier state, and another replica could show that.
+Result<void> check_decides_alone(const ChunkRoom& room, ChunkId id, const ChunkRecord& chunk, ServerId server);
+
 struct ComparedReplicas {
   std::map<ServerId, std::vector<MarkReplicas::Item>> outdated;
   // Sealed chunks whose records have no sequence number or too low a one, with the highest one of their replicas.

@@ -51,6 +51,8 @@ struct LiveServer {
   TimePoint slow_until{};  // it has delayed clients
   TimePoint since{};       // when it registered with this leader
   TimePoint booted{};      // when it did so with a new boot id
+  // When this leader last finished comparing its chunks for lack of a proof; kNever: it is doing so.
+  TimePoint compared = TimePoint::min();
   bool ask_again = false;  // its chunks are compared again from its next heartbeat on
   bool proven = false;     // its chunks were compared with the records, perhaps by an earlier leader
   bool reported = false;   // likewise, and this leader has checked its newest chunks

@@ -267,6 +267,12 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
   const size_t copies = begin.survivors.size();
   if (copies == 0 && full_ones.empty())
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " answers");
+  // A writer that is alive knows what it has synced, and the record knows that of a sealed chunk.
+  const bool trusts_answers = !session && !full && record.state == ChunkState::kOpen;
+  if (trusts_answers && copies == 1) {
+    if (const Result<void> may = check_decides_alone(room_, chunk, record, begin.survivors.front()); !may)
+      co_return may.error();
+  }
   const std::vector<ServerId> wanted_joiners = joiners;
   if (session && joiners.empty()) {
     Result<std::vector<ServerId>> chosen = choose_joiners(chunk, record, begin.survivors, without, full_ones, full);
@@ -294,6 +300,10 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
   std::vector<Answer> answers = co_await order_raise(chunk, record.version, begun->version, survivors, enough);
   if (answers.empty())
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " answers");
+  if (trusts_answers && answers.size() == 1) {
+    if (const Result<void> may = check_decides_alone(room_, chunk, record, answers.front().server); !may)
+      co_return may.error();
+  }
   const uint64_t highest =
       std::ranges::max(answers, {}, [](const Answer& one) { return one.status.sequence; }).status.sequence;
   // The replicas of a sealed chunk must be equal, also if its record has no sequence number or too low a one.
