@@ -14,7 +14,7 @@ ENVIRONMENT = {
     "CAIRN_TLS_DIR": "Directory with the certificate to use.",
     "CAIRN_TLS": "auto (default: encrypt connections if a certificate is found), on or off.",
     "CAIRN_MOUNT_DOMAIN": "Domain of mounts that lack the option domain, such as room-1/rack-2.",
-    "CAIRN_MOUNT_HARD": "With the value 1, mounts that lack the option soft are hard.",
+    "CAIRN_MOUNT_HARD": "With the value 0, mounts that lack the option hard are soft.",
     "CAIRN_MOUNT_HTTP": "Address (HOST:PORT) at which a mount also serves /metrics and /health.",
     "CAIRN_TLS_ROLE": "With the value master, commands use master.crt. Some need it while snapshots are locked.",
     "CAIRN_RUN_DIR": "Directory for the run files and logs of mounts (default for root: /run/cairn/mounts).",

@@ -10,6 +10,7 @@
 
 #include "fs/admin/local/local_cluster.h"
 #include "fs/admin/local/top_directory.h"
+#include "fs/admin/mounts/unmount.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
@@ -64,22 +65,38 @@ int up(const LocalArguments& arguments) {
   return mount_in_background(cluster->masters(), mountpoint);
 }
 
+// A hard mount would wait forever for servers that are gone. Returns false if they cannot be started.
+bool provide_servers(LocalCluster& cluster, const std::vector<KernelMount>& mounts) {
+  if (mounts.empty() || cluster.can_serve()) return true;
+  say("the mounts need the servers to write their data");
+  if (const Result<void> started = cluster.up(1, say); !started) complain("local down", started.error());
+  if (!cluster.can_serve()) return false;
+  // Calls that have waited keep a mount busy until it has reached the servers again.
+  for (const KernelMount& mount : mounts)
+    sync_mounts(mount.mountpoint, [](const Error& error) { complain(error.context); });
+  return true;
+}
+
 int down(const LocalArguments& arguments) {
   Result<LocalCluster> cluster = LocalCluster::load(absolute(arguments.folder));
   if (!cluster) return complain("local down", cluster.error());
-  int status = kExitOk;
   std::vector<KernelMount> mounts = kernel_mounts();
+  std::erase_if(mounts, [&cluster](const KernelMount& mount) { return !cluster->has_mount(mount); });
   std::ranges::reverse(mounts);  // a bind mount goes before its original, which waits for the data
+  const bool has_servers = provide_servers(*cluster, mounts);
+  int status = kExitOk;
   for (const KernelMount& mount : mounts) {
-    if (!cluster->has_mount(mount)) continue;
     say("unmounting " + mount.mountpoint);
-    int unmounted = unmount(mount.mountpoint);
-    if (unmounted != kExitOk) status = unmounted;
+    if (has_servers) {
+      if (const int unmounted = unmount(mount.mountpoint); unmounted != kExitOk) status = unmounted;
+    } else if (const Result<Unmounted> ended = end_without_servers(mount.mountpoint, say); !ended) {
+      status = complain(ended.error().context);
+    }
   }
-  if (status != kExitOk) return status;  // the remaining mounts still need the cluster
+  if (status != kExitOk && has_servers) return status;  // the remaining mounts still need the cluster
   cluster->down(say);
   say("the local cluster is down; 'cairn local up' starts it again with all its data");
-  return kExitOk;
+  return status;
 }
 
 int status(const LocalArguments& arguments) {

@@ -97,6 +97,7 @@ int mount(const MountArguments& arguments) {
   options.client.program = "cairn mount " + std::string(version());
   options.client.access_times = AccessTimeRule::kRelative;
   options.client.names_local = true;
+  options.client.hard = true;
   options.tls = client_tls_settings();
   options.tls_folders = client_tls_folders(*masters);
   const size_t default_tls_folders = options.tls_folders.size();
@@ -108,6 +109,7 @@ int mount(const MountArguments& arguments) {
   // Programs before 0.7.0 ignore this, but would refuse the option.
   if (const char* hard = std::getenv("CAIRN_MOUNT_HARD"); hard != nullptr && *hard != '\0') {
     options.client.hard = std::string_view(hard) == "1";
+    options.chose_hardness = true;
     if (!options.client.hard && std::string_view(hard) != "0")
       return complain("mount: CAIRN_MOUNT_HARD must be 1 or 0", kExitUsage);
   }

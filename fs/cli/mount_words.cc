@@ -216,6 +216,7 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
     (option.starts_with("mount") ? mount.client.connect_timeout : mount.client.request_timeout) = *seconds;
   } else if (option == "hard" || option == "soft") {
     mount.client.hard = option == "hard";
+    mount.chose_hardness = true;
   } else if (option == "mount_anyway" || option == "nomount_anyway") {
     mount.client.mount_anyway = option == "mount_anyway";
   } else if (option == "names=local" || option == "names=sync" || option == "dirsync") {

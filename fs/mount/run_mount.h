@@ -24,6 +24,7 @@ namespace cairn {
 struct MountOptions {
   // Masters, read_only, timeouts and buffers; host and program for `cairn status`. MountProcess sets the mountpoint.
   ClientOptions client;
+  bool chose_hardness = false;  // an option or $CAIRN_MOUNT_HARD has set `client.hard`
   std::string mountpoint;
   std::string subdir;  // the directory of the cluster to mount; empty: its root
   bool foreground = false;

@@ -60,6 +60,16 @@ class Priorities(unittest.TestCase):
         self.assertEqual([], chart.of_kind("ResourceQuota") + chart.of_kind("PriorityClass"))
 
 
+class HardMounts(unittest.TestCase):
+    def test_only_a_choice_reaches_the_mount_and_its_hold(self):
+        required = "--set-string=storageClass.parameters.hard=true"
+        for options, expected in (([], None), (["--set=mount.hard=true"], "1"), (["--set=mount.hard=false"], "0"), (["--set=mount.hard=false", required], "1")):
+            chart = Rendered(*options)
+            for part in ("mount", "hold"):
+                variables = {one["name"]: one.get("value") for one in chart.containers(part)[0]["env"]}
+                self.assertEqual(expected, variables.get("CAIRN_MOUNT_HARD"), options)
+
+
 class Zones(unittest.TestCase):
     def test_are_off_by_default(self):
         chart = Rendered()

@@ -94,7 +94,7 @@ def two_lost_servers_are_survived_twice_and_a_third_is_reported(cluster, size=60
     destroy(cluster, 5)
     wait_for("the loss to be reported", lambda: any("chunks are unreadable" in warning for warning in cluster.status()["warnings"]))
     assert attempt("status", "--master", cluster.masters()).returncode == 3
-    mnt = cluster.mount()
+    mnt = cluster.mount(options="soft")  # the servers are only down, and may return
     name, path = max(originals.items(), key=lambda item: os.path.getsize(item[1]))
     with fails(errno.EIO), open(f"{mnt}/{name}", "rb", buffering=0) as damaged, open(path, "rb") as original:
         while block := damaged.read(MIB):

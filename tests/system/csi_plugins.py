@@ -56,7 +56,7 @@ def plugins(cluster, nodes=1):
     cluster.up()
     started = []
     try:
-        started.append(Plugin(cluster, "controller", "noatime", "--controller"))
+        started.append(Plugin(cluster, "controller", "soft,noatime", "--controller"))
         for name in "ab"[:nodes]:
             started.append(Plugin(cluster, name, f"noadmin,host=node-{name}", "--node", f"node-{name}",
                                   "--register", f"{cluster.folder}/{name}-reg.sock"))

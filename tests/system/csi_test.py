@@ -272,17 +272,17 @@ def a_class_gives_its_volumes_lists_of_changes(cluster):
 
 
 def a_class_can_require_a_hard_mount(cluster):
-    with plugins(cluster) as (controller, soft):
+    with plugins(cluster) as (controller, hard):
         with answers("INVALID_ARGUMENT", "hard"):
             controller.create("patient", hard="yes")
         volume = controller.create("patient", hard="true")
-        with answers("FAILED_PRECONDITION", "mount.hard"):
-            soft.publish(volume.volume_id, "pod", context=dict(volume.volume_context))
-        hard = Plugin(cluster, "hard", "noadmin,hard", "--node", "node-hard")
+        soft = Plugin(cluster, "soft", "noadmin,soft", "--node", "node-soft")
         try:
-            hard.unpublish(volume.volume_id, hard.publish(volume.volume_id, "pod", context=dict(volume.volume_context)))
+            with answers("FAILED_PRECONDITION", "mount.hard"):
+                soft.publish(volume.volume_id, "pod", context=dict(volume.volume_context))
         finally:
-            hard.kill()
+            soft.kill()
+        hard.unpublish(volume.volume_id, hard.publish(volume.volume_id, "pod", context=dict(volume.volume_context)))
 
 
 def a_class_limits_the_rates_of_its_volumes(cluster):

@@ -291,7 +291,7 @@ def fails_with_eio(action):
 def data_waits_for_the_master_as_long_as_it_is_away(cluster):
     cluster.up()
     masters = list(map(cluster.pid, cluster.master_names()))
-    mnt, patient = cluster.mount(options="master_timeout=5"), cluster.mount("patient")
+    mnt, patient = cluster.mount(options="soft,master_timeout=5"), cluster.mount("patient", "soft")
     # A mount may know all names of a directory. It has to ask for the target of another mount's link.
     os.symlink("target", f"{mnt}/for-patient")
     os.symlink("target", f"{patient}/for-mnt")

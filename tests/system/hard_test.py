@@ -1,4 +1,4 @@
-"""The mount option `hard` on real mounts: calls wait for servers, but killed programs, `df` and the end of the mount
+"""Hard mounts, with real processes: calls wait for servers, but killed programs, `df` and the end of the mount
 do not. Lost chunks and full disks still give errors."""
 
 import contextlib
@@ -12,7 +12,7 @@ from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait
 from support.tree_tools import fails, read, write
 
 MIB = 1 << 20
-HARD = "hard,master_timeout=1s"
+HARD = "master_timeout=1s"  # mounts are hard by default
 SHORT_SESSIONS = {"master": {"cluster": {"session_time": '"4s"'}}}
 SERVERS = [f"chunkserver-{number}" for number in (1, 2, 3)]
 NOBODY = {"user": 65534, "group": 65534, "extra_groups": []}

@@ -40,7 +40,6 @@ def one_command_a_machine(c):
         joined = join(desk, name, "chunkserver", f"--role chunkserver --disk /disk1 --disk ../disk2=flash --domain rack-{name}")
         assert "is up" in joined, joined
     assert "mounted" in join(desk, "desk", "client", "--mount /mnt/cairn")
-    assert "CAIRN_MOUNT_HARD=1" in desk.run("systemctl show --property=Environment cairn-mount@mnt-cairn")
     wait_for("the cluster to be healthy", lambda: desk.attempt("cairn status")[0] == 0)
     wait_for("three voters", lambda: desk.attempt("cairn master status --json")[1].count('"voter"') == 3)
     wait_for("each to have a disk with that label", lambda: desk.attempt("cairn status --json")[1].count('"flash"') == 3)

@@ -289,18 +289,26 @@ class Cluster:
         run([CAIRN, "umount", path])
         self.mounts.remove(path)
 
+    def has_servers(self) -> bool:
+        """False if so many of the cluster's programs are gone that a mount cannot write its data."""
+        with contextlib.suppress(Exception):
+            running = [name.split("-")[0] for name, program in self.programs().items() if program["running"]]
+            return running.count("master") > self.master_count // 2 and running.count("chunkserver") >= min(2, self.chunkservers)
+        return True
+
     def clean(self):
         for pid in self.stopped:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGCONT)
+        patience = 60 if self.has_servers() else 3  # a hard mount would wait for them forever
         for path in list(self.mounts):
             with contextlib.suppress(subprocess.TimeoutExpired, AssertionError):
                 record = self.mount_pids(path)
                 subprocess.run(["umount", "-l", path], stderr=subprocess.DEVNULL, timeout=30)
                 try:
-                    subprocess.run([CAIRN, "umount", path], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=60)
+                    subprocess.run([CAIRN, "umount", path], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=patience)
                 except subprocess.TimeoutExpired:  # open files, or unwritable data: the watchdog cleans up
-                    print(f"        {path}: still used after 60 s, killed", flush=True)
+                    print(f"        {path}: still used after {patience} s, killed", flush=True)
                     with contextlib.suppress(ProcessLookupError):
                         os.kill(int(record["guardian_pid"]), signal.SIGTERM)  # otherwise it replaces the process
                         os.kill(int(record["pid"]), signal.SIGKILL)

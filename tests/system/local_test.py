@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 
 from local_cluster import CAIRN, Cluster, device_for_everybody, main, run, wait_ended
 
@@ -164,6 +165,42 @@ def a_dead_mount_is_mounted_again(cluster):
     assert os.listdir(mnt) == []
 
 
+def kill_all_with_unwritten_data(cluster):
+    """Returns the mount."""
+    cluster.up()
+    mnt = cluster.mount()
+    with open(f"{mnt}/{FILE}", "wb", buffering=0) as f:
+        os.fsync(f.fileno())
+        writer = subprocess.Popen(["sh", "-c", f"read _; printf {FILE}; echo >&2; exec sleep 1000"], stdin=subprocess.PIPE, stdout=f, stderr=subprocess.PIPE)
+    with writer:
+        try:
+            for name in cluster.programs():
+                if name != "master":
+                    cluster.kill(name)
+            os.write(writer.stdin.fileno(), b"\n")
+            writer.stderr.readline()
+            cluster.kill("master")
+        finally:
+            writer.kill()
+    return mnt
+
+
+def down_starts_servers_that_a_mount_needs(cluster):
+    mnt = kill_all_with_unwritten_data(cluster)
+    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    assert not os.path.ismount(mnt) and not any(program["running"] for program in cluster.programs().values())
+    cluster.up()
+    check_whole(cluster)
+
+
+def down_ends_a_mount_whose_servers_cannot_start(cluster):
+    mnt = kill_all_with_unwritten_data(cluster)
+    shutil.rmtree(os.path.join(cluster.dir, "master"))
+    status, said = local("down", cluster.dir)
+    assert status == 1 and f"umount {mnt}: " in said, said
+    assert not os.path.ismount(mnt) and not any(program["running"] for program in cluster.programs().values())
+
+
 def a_directory_may_have_quotes_and_backslashes(cluster):
     cluster.dir = os.path.join(cluster.folder, 'the "first" \\one')
     filled(cluster)
@@ -226,7 +263,7 @@ def a_hung_master_ends_the_wait_after_a_minute(cluster):
 if __name__ == "__main__":
     main([a_moved_cluster_works_where_it_is, a_copy_is_refused_while_its_original_exists, folders_of_an_earlier_release_go_on,
           a_cluster_that_was_moved_while_it_ran_is_stopped_first, an_ordinary_user_can_write_to_a_new_cluster,
-          a_dead_mount_is_mounted_again,
+          a_dead_mount_is_mounted_again, down_starts_servers_that_a_mount_needs, down_ends_a_mount_whose_servers_cannot_start,
           a_directory_may_have_quotes_and_backslashes,
           a_mountpoint_may_have_a_newline,
           certificates_may_have_a_relative_path,

@@ -109,7 +109,7 @@ def services_wait_for_a_mount_that_waits_for_its_masters(c):
 
 def servers_start_while_a_mount_on_home_waits(c):
     for name, unit in (("m3", "cairn-master"), ("s3", "cairn-chunkserver")):
-        c.hosts[name].run(f"""cairn mount 127.0.0.1:9 /home -o mount_timeout=1,master_timeout=1,mount_anyway
+        c.hosts[name].run(f"""cairn mount 127.0.0.1:9 /home -o soft,mount_timeout=1,master_timeout=1,mount_anyway
           systemctl restart {unit}; cairn umount /home""")
 
 

@@ -310,7 +310,7 @@ def mount_anyway_hides_the_mountpoint_until_a_master_answers(cluster):
         path = paths[name] = f"{cluster.folder}/{name}"
         os.makedirs(f"{path}/below")
         cluster.mounts.append(path)
-        run([CAIRN, "mount", masters, path, "-o", f"mount_anyway,mount_timeout=1,master_timeout=1{options}"])
+        run([CAIRN, "mount", masters, path, "-o", f"soft,mount_anyway,mount_timeout=1,master_timeout=1{options}"])
     cluster.umount(paths.pop("unused"))
     killed = cluster.mount_pids(paths["part"])["pid"]
     os.kill(int(killed), signal.SIGKILL)

@@ -98,7 +98,7 @@ def gaps_are_named_and_errors_are_errors(cluster):
     assert "1 snapshot of higher directories" in cairn("versions", f"{inner}/private/file")
     assert as_user(ALICE, "test", "-r", f"{directory}/file").returncode == 0
 
-    soft = cluster.mount("soft", "master_timeout=1")
+    soft = cluster.mount("soft", "soft,master_timeout=1")
     cluster.kill_masters()
     refused("cairn: versions", "versions", f"{soft}/team/private/file")
     cluster.start_masters()

@@ -27,7 +27,7 @@ storageClass:
 # The mount on each node, which serves all its volumes.
 mount:
   options: ""         # as in docs/mount.md, such as "cache=1GiB,write_buffer=1GiB"
-  hard: false         # true: calls wait for servers that are down; implied by storageClass.parameters.hard
+  hard: null          # false: calls fail with EIO while servers are down, unless storageClass.parameters.hard is set
   cacheDirectory: ""  # a directory on each node, for a disk cache; set its size with the option cache_size
   hostNetwork: false  # for a cluster that pods cannot reach, or whose exports name the nodes' networks
   staySeconds: 60     # how long the mount and its hold wait for each other when they are stopped

@@ -476,6 +476,15 @@ Result<void> LocalCluster::add_masters(const ReportStep& report) const {
   return {};
 }
 
+bool LocalCluster::can_serve() const {
+  constexpr size_t kMinCopies = 2;
+  size_t masters = 0, servers = 0;
+  for (const Program& program : programs()) {
+    if (program.process) ++(program.binary == "cairn-master" ? masters : servers);
+  }
+  return masters > masters_.size() / 2 && servers >= std::min(kMinCopies, servers_.size());
+}
+
 void LocalCluster::down(const ReportStep& report) {
   std::vector<Program> running;
   for (Program& program : programs()) {

@@ -49,6 +49,8 @@ class LocalCluster {
   bool on_tcp() const;
   bool has_mount(const KernelMount& mount) const;
   std::vector<Program> programs() const;
+  // Whether enough masters and chunkservers run for a mount to write its data.
+  bool can_serve() const;
 
   // Turns compression on in the configuration of each chunkserver.
   Result<void> compress(const ReportStep& report);

@@ -1,6 +1,7 @@
 #include "fs/admin/mounts/unmount.h"
 
 #include <algorithm>
+#include <csignal>
 #include <fmt/format.h>
 #include <memory>
 #include <poll.h>
@@ -90,6 +91,12 @@ Result<Unmounted> wait_until_ended(Disk& disk, const MountRecord& record, const 
   return Unmounted{.mountpoint = record.mountpoint};
 }
 
+void wait_briefly_for_end(const ProcessId& process) {
+  constexpr int kLookEveryMs = 50, kWaitMs = 5000;
+  for (int waited_ms = 0; waited_ms < kWaitMs && is_alive(process); waited_ms += kLookEveryMs)
+    ::poll(nullptr, 0, kLookEveryMs);
+}
+
 // With -o inotify, the mount is busy during each replayed call. Sets errno.
 bool unmount_when_idle(const std::string& target) {
   constexpr int kAttemptsWhileBusy = 200;
@@ -160,6 +167,20 @@ Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportSt
     if (!unmounted) return failure_of("umount " + target, unmounted.error());
   }
   if (!record) return Unmounted{.mountpoint = target};
+  return wait_until_ended(*disk, *record, outcome, report);
+}
+
+// The first SIGTERM ends a mount that has nothing to wait for, and the second one any other.
+Result<Unmounted> end_without_servers(const std::string& mountpoint, const ReportStep& report) {
+  std::unique_ptr<Disk> disk = make_posix_disk();
+  const Result<MountRecord> record = find_mount(*disk, mountpoint);
+  if (!record || !is_alive(record->process)) return unmount_and_wait(mountpoint, report);
+  const std::optional<MountOutcome> outcome = MountOutcome::of_process(record->process.pid);
+  for (int signals = 0; signals < 2 && is_alive(record->process); ++signals) {
+    ::kill(record->process.pid, SIGTERM);
+    wait_briefly_for_end(record->process);
+  }
+  wait_briefly_for_end(record->guardian);  // it unmounts
   return wait_until_ended(*disk, *record, outcome, report);
 }
 

@@ -20,5 +20,7 @@ struct Unmounted {
 };
 // Returns when all data is durable.
 Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportStep& report);
+// For a mount whose servers will not return. Ends it within seconds, even if it is busy, and fails if that loses data.
+Result<Unmounted> end_without_servers(const std::string& mountpoint, const ReportStep& report);
 
 }  // namespace cairn

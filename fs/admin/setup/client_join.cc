@@ -32,22 +32,6 @@ std::string mount_unit(const std::string& mountpoint) {
   return "cairn-mount@" + name;
 }
 
-// All units share mount.conf, so the existing ones would change too. Returns whether it has written the file.
-Result<bool> make_new_mount_hard(const SystemdUnit& unit) {
-  const std::string folder = "/etc/systemd/system/" + unit.name() + ".service.d";
-  const std::string path = folder + "/cairn-hard.conf";
-  std::error_code failed;
-  if (unit.enabled() || unit.has_process() || stdfs::exists(path, failed)) return false;
-  stdfs::create_directories(folder, failed);
-  const Result<void> written =
-      write_file(path,
-                 "# Made by cairn join: calls wait for servers that are down. Remove this file "
-                 "for a soft mount.\n[Service]\nEnvironment=CAIRN_MOUNT_HARD=1\n",
-                 0644, true);
-  if (!written) return written.error();
-  return true;
-}
-
 // On such a mountpoint, the unit would fail and restart without end.
 Result<void> check_mountpoint(const std::string& mountpoint) {
   std::error_code ignored;
@@ -114,10 +98,7 @@ Result<std::string> join_as_client(RoleJoin& join) {
   }
   if (done) done = join.install_certificate();
   if (!done) return done.error();
-  const SystemdUnit unit(mount_unit(options.mountpoint));
-  const Result<bool> is_new = make_new_mount_hard(unit);
-  join.changed = join.changed || is_new.value_or(false);
-  done = is_new ? join.start(unit, path) : is_new.error();
+  done = join.start(SystemdUnit(mount_unit(options.mountpoint)), path);
   if (done) done = check_mount_works(options.mountpoint);
   if (!done) return done.error();
   return "mounted on " + options.mountpoint;

@@ -64,7 +64,8 @@ spec:
         args: [--mount=/mnt/cairn, --directory={{ include "cairn.text" .Values.cluster.directory }}, --socket=/csi/csi.sock]
         env:
         {{- include "cairn.clientEnvironment" $ | nindent 8 }}
-        - {name: CAIRN_MOUNT_OPTIONS, value: "nosuid,nodev,noatime,cache=128MiB,mount_timeout=600"}
+        # Soft, because Kubernetes repeats a failed call, and shows its error.
+        - {name: CAIRN_MOUNT_OPTIONS, value: "soft,nosuid,nodev,noatime,cache=128MiB,mount_timeout=600"}
         readinessProbe:
           exec: {command: [test, -S, /csi/csi.sock]}
           periodSeconds: 5

@@ -66,8 +66,8 @@ spec:
         resources: {requests: {cpu: 10m, memory: 32Mi}}
         {{- end }}
         env: {{- include "cairn.clientEnvironment" $ | nindent 8 }}
-        {{- if $hard }}
-        - {name: CAIRN_MOUNT_HARD, value: "1"}  # not an option, because the hold's program may be too old to know it
+        {{- if or $hard (kindIs "bool" $.Values.mount.hard) }}
+        - {name: CAIRN_MOUNT_HARD, value: "{{ if $hard }}1{{ else }}0{{ end }}"}  # not an option, because the hold's program may be too old to know it
         {{- end }}
         {{- with and (eq $part "mount") (include "cairn.mountMetricsPort" $) }}
         # Not listed under `ports`: with hostNetwork, the new pod could then not start beside the old one.
