@@ -125,6 +125,17 @@ TEST_F(DurableClose, AProgramThatExitsWaitsForIt) {
   EXPECT_EQ(0, *closed);
 }
 
+TEST_F(DurableClose, AnExitWaitsOnlyOnceForAllItsFiles) {
+  const SimKernel::FilePtr first = written("/first", "data"), second = written("/second", "data");
+  pause_servers();
+  kernel(0).begin_exit();
+  const auto given_up = begin(0, kernel(0).close(first));
+  ASSERT_TRUE(cluster_->simulator().run_until([&] { return given_up->has_value(); }, 5min));
+  const auto next = begin(0, kernel(0).close(second));
+  pass(500ms);
+  EXPECT_TRUE(next->has_value());
+}
+
 TEST_F(DurableClose, AKilledProgramDoesNotWaitAndItsDataIsKept) {
   const SimKernel::FilePtr file = written("/f", "data");
   pause_servers();

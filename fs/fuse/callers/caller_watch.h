@@ -7,6 +7,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 
@@ -41,6 +42,8 @@ class CallerWatch {
   bool watching_ = false;
   // Threads whose read-ahead was just given up. The kernel then asks for the page again, in the same system call.
   std::set<int> stopped_;
+  // Exiting threads whose close was given up, and when. The kernel closes their files one after another.
+  std::map<int, TimePoint> released_exits_;
 };
 
 }  // namespace cairn
