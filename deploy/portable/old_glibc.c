@@ -26,6 +26,10 @@ int fsopen(const char* type, unsigned flags) {
   return (int)syscall(SYS_fsopen, type, flags);
 }
 
+int fspick(int directory, const char* path, unsigned flags) {
+  return (int)syscall(SYS_fspick, directory, path, flags);
+}
+
 int fsconfig(int context, unsigned command, const char* key, const void* value, int number) {
   return (int)syscall(SYS_fsconfig, context, command, key, value, number);
 }

@@ -96,8 +96,8 @@ int mount(const MountArguments& arguments) {
   options.client.threads = default_io_threads();
   options.client.program = "cairn mount " + std::string(version());
   options.client.access_times = AccessTimeRule::kRelative;
-  options.client.names_local = true;
   options.client.hard = true;
+  options.wants_gate = options.chooses_names = true;
   options.tls = client_tls_settings();
   options.tls_folders = client_tls_folders(*masters);
   const size_t default_tls_folders = options.tls_folders.size();

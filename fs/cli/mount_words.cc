@@ -221,6 +221,9 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
     mount.client.mount_anyway = option == "mount_anyway";
   } else if (option == "names=local" || option == "names=sync" || option == "dirsync") {
     mount.client.names_local = option == "names=local";
+    mount.chooses_names = false;
+  } else if (option == "gate" || option == "nogate") {
+    mount.wants_gate = option == "gate";
   } else if (option == "admin" || option == "noadmin") {
     mount.client.no_admin = option == "noadmin";
   } else if (option.starts_with("host=")) {

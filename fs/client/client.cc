@@ -194,7 +194,10 @@ void Client::connect_parts() {
   leases.set_busy([this](const Inode& inode) { return idle_leases.is_busy(inode); });
   leases.set_inodes_in(std::bind_front(&Names::next_inodes, &names));
   locks.set_want_lease([this](InodeId inode) { tasks.spawn(ops::take_lease_for_locks(*this, inode)); });
-  inodes.on_loss(std::bind_front(&LostFiles::add, &lost_files));
+  inodes.on_loss([this](const Inode& inode, ErrorCode cause) {
+    ++losses_;
+    lost_files.add(inode, cause);
+  });
   locks.on_lost([this](const auto& lost, const auto& ids) { handles.locks_lost(lost, ids, master.sessions_lapse()); });
 }
 
@@ -384,6 +387,14 @@ Task<void> Client::tell_access_times() {
 }
 
 // ---------------------------------------------------------------- shutdown
+
+FileSystem::Backlog Client::backlog() const {
+  if (takeover.waits_for_kernel()) return Backlog::unknown();
+  Backlog backlog{.size = journal.size(), .has_mappings = handles.has_mappable(), .losses = losses_};
+  for (const Unsynced& file : unsynced())
+    backlog.size += 1 + file.bytes;
+  return backlog;
+}
 
 void Client::callers_are_gone() {
   soften();

@@ -168,7 +168,7 @@ class Client final : public FileSystem {
                                     uint64_t length, StillWanted wanted) override {
     return ops::copy_range(*this, from, from_offset, to, to_offset, length, std::move(wanted));
   }
-  bool has_durable_close() const override { return !options.names_local && view.kernel() != nullptr; }
+  bool has_durable_close() const override { return !master.has_local_names() && view.kernel() != nullptr; }
   Task<Result<void>> flush(HandleId handle, RequestId request = 0) override {
     return ops::flush(*this, handle, request);
   }
@@ -186,6 +186,8 @@ class Client final : public FileSystem {
   Task<Result<void>> sync_tree(InodeId directory) override { return ops::sync_tree(*this, directory); }
   Task<Result<void>> drain(TimePoint deadline) override { return ops::drain(*this, deadline); }
   std::vector<Unsynced> unsynced() const override { return files.unsynced(); }
+  Backlog backlog() const override;
+  void defer_nothing() override { master.end_local_names(); }
 
   Task<Result<void>> set_lock(HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait) override {
     return ops::set_lock(*this, handle, lock, std::move(wait));
@@ -303,6 +305,7 @@ class Client final : public FileSystem {
   void note_loss(const Error& error);
 
   std::optional<Error> loss_;
+  uint64_t losses_ = 0;  // see Backlog
   InodeId sized_inode_;  // the root, or else the first one that stat_fs() was asked about
   uint64_t last_size_bytes_ = 0;
   bool has_begun_ = false;  // begin() has ended

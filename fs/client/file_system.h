@@ -417,6 +417,17 @@ class FileSystem {
     uint64_t bytes = 0;
   };
   virtual std::vector<Unsynced> unsynced() const = 0;
+  // What a sync of the whole mount would have to wait for.
+  struct Backlog {
+    uint64_t size = 0;          // bytes and changes together; 0: everything is durable
+    bool has_mappings = false;  // programs may change files without a request
+    uint64_t losses = 0;        // increases with each loss of accepted data or changes
+    // While this process takes over from the previous one.
+    static constexpr Backlog unknown() { return {.size = UINT64_MAX, .has_mappings = true}; }
+  };
+  virtual Backlog backlog() const { return {.size = unsynced().size()}; }
+  // Resets ClientOptions::names_local.
+  virtual void defer_nothing() {}
   // The addresses of the masters: the members of their group, as far as they are known.
   virtual std::vector<Address> masters() const = 0;
 

@@ -64,6 +64,10 @@ std::set<InodeId> Handles::mappable() const {
   return files;
 }
 
+bool Handles::has_mappable() const {
+  return std::ranges::any_of(handles_, [](const auto& one) { return one.second.flags.read && one.second.flags.write; });
+}
+
 Handles::Handle* Handles::find(Id id) {
   auto found = handles_.find(id);
   return found == handles_.end() ? nullptr : &found->second;

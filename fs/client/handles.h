@@ -38,6 +38,7 @@ class Handles {
   void remove(Id id);
   const std::unordered_map<Id, InodeId>& in_snapshots() const { return in_snapshots_; }
   std::set<InodeId> mappable() const;  // files that programs can change through a mapping
+  bool has_mappable() const;
 
   // ---- calls, as in FileLosses::Handle
   Result<void> check(Id id, FileLosses::Call call);

@@ -58,6 +58,7 @@ class Takeover {
 
   // Recalls must wait for this after restore(): until then, nothing can invalidate the kernel's caches.
   Task<void> wait_for_kernel();
+  bool waits_for_kernel() const { return waits_for_kernel_; }
   // The same for a recall, except while the masters withhold time until it is answered.
   // Returns true in that case: the handler must then leave the kernel alone, whose requests may be waiting for time.
   Task<bool> wait_to_answer(Recall recall);

@@ -61,6 +61,7 @@ cairn_library(fuse
     replay/replay_rules.cc
     reply.cc
     requests.cc
+    run_apart.cc
     caches/size_notices.cc
   DEPS cairn::activity cairn::client cairn::runtime cairn::base
   PRIVATE_DEPS fuse3::static)

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/runtime/backoff.h"
 #include "common/runtime/owned_file.h"
 #include "fs/fuse/read_answers.h"
 #include "fs/fuse/replay/event_replay.h"
@@ -70,6 +71,7 @@ FuseServer::FuseServer(World& world, FileSystem& file_system, const Options& opt
     : clock_(world.clock()),
       file_system_(file_system),
       read_only_(options.read_only),
+      max_background_(options.max_background),
       memory_(options.memory),
       kept_(*memory_, [&file_system](uint64_t request) { return file_system.answering(request); }),
       channel_(kept_, options.features, options.root, options.max_background),
@@ -93,7 +95,7 @@ FuseServer::FuseServer(World& world, FileSystem& file_system, const Options& opt
   directories_.keep_in(*memory_, inodes_);
   file_system.set_kernel_caches(&notifier_);
   if (options.replayer == nullptr) return;
-  memory_->require_format(kStateFormatOfReplays);
+  memory_->note_replayer();
   replay_ = std::make_unique<EventReplay>(world, requests_->mount(), channel_, *memory_, *options.replayer,
                                           options.inotify, options.root_path);
 }
@@ -191,6 +193,8 @@ void FuseServer::set_root(InodeId root) {
 void FuseServer::process() {
   if (channel_.header().opcode == FUSE_INTERRUPT)
     return requests_->gate().interrupted(channel_.argument<fuse_interrupt_in>().unique);
+  if (channel_.header().opcode == FUSE_DESTROY && before_unmount_)
+    return requests_->mount().tasks.spawn(answer_destroy(channel_.header().unique));
   if (replay_ && replay_->takes_request()) return;
   fuse_buf buffer{};
   buffer.mem = channel_.message();
@@ -205,7 +209,10 @@ Result<FuseServer::Served> FuseServer::serve() {
     if (!got) return Served::kReading;
     Result<KernelChannel::Received> received = channel_.accept(*got);
     if (!received) return received.error();
-    if (*received == KernelChannel::Received::kNothing) return Served::kAll;
+    if (*received == KernelChannel::Received::kNothing) {
+      ++emptied_;
+      return Served::kAll;
+    }
     if (*received == KernelChannel::Received::kEnded) return Served::kEnded;
     process();
     if (!agreed_ && channel_.initialised()) {
@@ -218,6 +225,31 @@ Result<FuseServer::Served> FuseServer::serve() {
     }
   }
   return Served::kSome;
+}
+
+void FuseServer::before_changes_return(std::function<void()> callback) {
+  requests_->gate().before_changes_return(std::move(callback));
+}
+
+Task<void> FuseServer::answer_destroy(uint64_t request) {
+  co_await before_unmount_();
+  (void)channel_.answer_without_effect(request, 0);
+}
+
+// At its limit of background requests, the kernel keeps further WRITEs until earlier ones are answered.
+Task<void> FuseServer::take_written_pages() {
+  TaskGroup& tasks = requests_->mount().tasks;
+  Backoff pauses(std::chrono::microseconds(200), std::chrono::milliseconds(20));
+  for (bool may_keep_more = true; may_keep_more && !tasks.stop_requested();) {
+    const uint64_t before = emptied_;
+    while (emptied_ == before && (device_->has_request() || reader_->has_begun()) && !tasks.stop_requested())
+      (void)co_await tasks.sleep_for(pauses.next());
+    const TimePoint received_by = clock_.now();
+    const auto waits = [&] { return requests_->gate().has_write_from(received_by); };
+    may_keep_more = requests_->gate().requests() > max_background_ / 2 && waits();
+    while (waits() && !tasks.stop_requested())
+      (void)co_await tasks.sleep_for(pauses.next());
+  }
 }
 
 void FuseServer::when_open(std::function<void()> callback) {

@@ -74,6 +74,15 @@ class FuseServer {
   // Replaces the placeholder.
   void set_root(InodeId root);
 
+  // ---- for `sync` and `umount`
+  // See RequestGate::before_changes_return().
+  void before_changes_return(std::function<void()> callback);
+  // The kernel sends DESTROY when it unmounts a block device, and `umount` waits for the answer. That answer then
+  // follows `wait`, which must end before stop() does.
+  void before_unmount(std::function<Task<void>()> wait) { before_unmount_ = std::move(wait); }
+  // A sync only queues the WRITEs for the dirty pages of mappings. This waits until the file system has them.
+  Task<void> take_written_pages();
+
   enum class Served {
     kAll,      // no request is waiting
     kSome,     // let the loop run; there may be more requests
@@ -107,10 +116,12 @@ class FuseServer {
   void process();
   void features_agreed();
   void end_takeover();
+  Task<void> answer_destroy(uint64_t request);
 
   const Clock& clock_;
   FileSystem& file_system_;
   const bool read_only_;
+  const uint32_t max_background_;
   const std::shared_ptr<StateMemory> memory_;
   KernelDevice* device_ = nullptr;
   KeptRequests kept_;
@@ -125,6 +136,8 @@ class FuseServer {
   Notifier notifier_;
   std::unique_ptr<Requests> requests_;
   std::unique_ptr<EventReplay> replay_;  // may be null
+  std::function<Task<void>()> before_unmount_;
+  uint64_t emptied_ = 0;  // how often serve() has found no request
   bool agreed_ = false;
 };
 

@@ -6,6 +6,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <fcntl.h>
 #include <fuse_lowlevel.h>
 #include <sys/uio.h>
 #include <utility>
@@ -137,6 +138,15 @@ void KernelChannel::mask_init_request() {
   minor_ = init->minor;
   init_unique_ = header().unique;
   init_.assign(reinterpret_cast<const char*>(message()), message_bytes_);
+}
+
+bool KernelChannel::may_change() const {
+  constexpr auto kHarmless = std::to_array<uint32_t>(
+      {FUSE_LOOKUP, FUSE_GETATTR, FUSE_READ, FUSE_FLUSH, FUSE_RELEASE, FUSE_GETXATTR, FUSE_LISTXATTR, FUSE_READLINK,
+       FUSE_OPENDIR, FUSE_READDIR, FUSE_READDIRPLUS, FUSE_RELEASEDIR, FUSE_STATFS, FUSE_LSEEK, FUSE_FSYNC,
+       FUSE_FSYNCDIR, FUSE_GETLK, FUSE_SETLK, FUSE_SETLKW});
+  if (header().opcode == FUSE_OPEN) return (argument<fuse_open_in>().flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY;
+  return !std::ranges::contains(kHarmless, header().opcode);
 }
 
 bool KernelChannel::checks_flag_changes() const {

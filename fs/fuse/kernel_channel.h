@@ -76,6 +76,8 @@ class KernelChannel final : public KernelNotifications {
   const T& argument() const {
     return *reinterpret_cast<const T*>(requests_.message().data() + sizeof(fuse_in_header));
   }
+  // False if the request certainly neither changes anything, nor opens a file for writing.
+  bool may_change() const;
   // The data of the WRITE. Call it once.
   Buffer take_written() { return requests_.take_written(); }
 

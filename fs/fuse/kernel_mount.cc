@@ -20,6 +20,7 @@
 #include "common/base/log.h"
 #include "fs/fuse/callers/proc_file.h"
 #include "fs/fuse/leading_number.h"
+#include "fs/fuse/run_apart.h"
 #include "fs/fuse/tree_ioctl.h"
 
 extern char** environ;
@@ -214,10 +215,24 @@ PinnedMount::PinnedMount(std::string mountpoint)
   if (own && own->mountpoint == mountpoint_) device_number_ = own->device_number;
 }
 
+// syncfs(2) would need an open directory. A change of no options syncs, too.
+void PinnedMount::sync() {
+  if (!device_number_) return;
+  const int context = ::fspick(file_.fd(), "", FSPICK_EMPTY_PATH | FSPICK_CLOEXEC);
+  file_ = {};
+  if (context >= 0)
+    run_apart({context}, [context] { ::fsconfig(context, FSCONFIG_CMD_RECONFIGURE, nullptr, nullptr, 0); });
+}
+
 void PinnedMount::detach() {
   if (!device_number_) return;
-  std::string exactly = "/proc/self/fd/" + std::to_string(file_.fd());
-  if (::umount2(exactly.c_str(), MNT_DETACH) == 0 || errno != EPERM) return;
+  bool is_refused = false;
+  const int fd = file_.release();
+  run_apart({fd}, [&is_refused, fd] {
+    const std::string exactly = "/proc/thread-self/fd/" + std::to_string(fd);
+    is_refused = ::umount2(exactly.c_str(), MNT_DETACH) != 0 && errno == EPERM;
+  });
+  if (!is_refused) return;
   Result<void> detached = fusermount(mountpoint_, "-uz");
   if (!detached)
     log_warning("fuse.detach_failed", "mountpoint={} error={}", quoted(mountpoint_),

@@ -82,12 +82,16 @@ class PinnedMount {
   explicit PinnedMount(std::string mountpoint);
 
   std::optional<uint32_t> device_number() const { return device_number_; }
+
+  // ---- Call at most one of these. They may wait for the mount's process.
   // Unmounts lazily, with umount(2), or with fusermount3 for users other than root.
   void detach();
+  // Makes the kernel sync the mount, as for syncfs(2). That needs no answer from a master.
+  void sync();
 
  private:
   std::string mountpoint_;
-  const OwnedFile file_;
+  OwnedFile file_;
   std::optional<uint32_t> device_number_;
 };
 

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <fcntl.h>
 #include <fuse_lowlevel.h>
+#include <linux/fuse.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <utility>
@@ -135,6 +136,12 @@ std::vector<Reply*> RequestGate::doubtful() {
   return out;
 }
 
+bool RequestGate::has_write_from(TimePoint time) const {
+  return std::ranges::any_of(replies_, [time](const Reply& reply) {
+    return reply.wanted() && reply.call().opcode == FUSE_WRITE && reply.started_ <= time;
+  });
+}
+
 std::vector<const Reply*> RequestGate::waiting_since(TimePoint time) const {
   std::vector<const Reply*> out;
   for (const Reply& reply : replies_) {
@@ -222,6 +229,7 @@ void Reply::leave_to_caller(size_t bytes) {
 
 fuse_req* Reply::take(int error_number, size_t bytes) {
   CHECK(wanted());  // otherwise it is answered twice
+  if (what_.may_change && gate_->before_change_returns_) gate_->before_change_returns_();
   const TimePoint now = clock_->now();
   if (what_.seconds) what_.seconds->observe(seconds_of(now - started_));
   if (what_.activity)

@@ -56,6 +56,7 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
     DirectoryMoves* moves = nullptr;  // for a change of names
     MountActivity* activity = nullptr;  // counts the call; may be null
     MountActivity::Call call = {};
+    bool may_change = false;  // see RequestGate::before_changes_return()
   };
   Reply(const Request& request, RequestGate& gate, const Clock& clock);
   Reply(Reply&& other) noexcept;
@@ -189,6 +190,10 @@ class RequestGate {
   void when_doubtful(std::function<void()> callback) { when_doubtful_ = std::move(callback); }
   // The requests without an answer that began before `time`, and for which no signal is known.
   std::vector<const Reply*> waiting_since(TimePoint time) const;
+  // Whether a WRITE that began no later than `time` has no answer yet.
+  bool has_write_from(TimePoint time) const;
+  // Called before the answer to each request that may have changed something, or opened a file for writing.
+  void before_changes_return(std::function<void()> callback) { before_change_returns_ = std::move(callback); }
   // These callbacks are called when a request has been answered early (Reply::give_up()), and when its operation ends.
   void when_given_up(std::function<void(RequestId)> callback) { when_given_up_ = std::move(callback); }
   void when_ended_late(std::function<void(RequestId)> callback) { when_ended_late_ = std::move(callback); }
@@ -206,6 +211,7 @@ class RequestGate {
   boost::intrusive::list<Reply> replies_;
   std::function<void()> when_open_;
   std::function<void()> when_doubtful_;
+  std::function<void()> before_change_returns_;
   std::function<void(RequestId)> when_given_up_;
   std::function<void(RequestId)> when_ended_late_;
   StaleCallers stale_;

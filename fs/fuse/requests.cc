@@ -246,7 +246,8 @@ Reply Requests::reply_to(fuse_req* request, const char* name, uint64_t bytes) {
                 .bytes = bytes,
                 .moves = changes_names ? &moves_ : nullptr,
                 .activity = activity_.get(),
-                .call = {.opcode = head.opcode, .thread = head.pid, .inode = InodeId(head.nodeid), .name = name}},
+                .call = {.opcode = head.opcode, .thread = head.pid, .inode = InodeId(head.nodeid), .name = name},
+                .may_change = channel_.may_change()},
                gate_, world_.clock());
 }
 

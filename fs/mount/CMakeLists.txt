@@ -15,6 +15,14 @@ cairn_library(mount
     run_mount.cc
     session.cc
     user_mount.cc
+    gate/durable_wait.cc
+    gate/gate_device.cc
+    gate/gate_files.cc
+    gate/gate_kernel.cc
+    gate/gate_loop.cc
+    gate/gate_place.cc
+    gate/kernel_syncs.cc
+    gate/sync_gate.cc
     replay/helper_main.cc
     replay/helper_process.cc
     replay/real_replayer.cc

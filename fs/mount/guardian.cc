@@ -61,6 +61,7 @@ class Guardian {
     if (!mount.succession) return;
     const MountFiles& files = mount.succession->files;
     heard_.device = OwnedFile(files.device);
+    heard_.gate = files.gate;
     heard_.connection.emplace(files.device_number, mount.mountpoint, files.control);
     heard_.session = mount.succession->session;
     previous_program_ = OwnedFile(mount.succession->previous_program);
@@ -109,7 +110,8 @@ class Guardian {
     return {.device = heard_.device.fd(),
             .memory = mount_.memory,
             .control = heard_.connection->files(),
-            .device_number = heard_.connection->device_number()};
+            .device_number = heard_.connection->device_number(),
+            .gate = heard_.gate};
   }
 
   // ---------------------------------------------------------------- events
@@ -202,9 +204,12 @@ class Guardian {
 
   void look_at_loop() {
     const int still = hang_.look();
+    // `umount -f` aborts only the mount's own connection, and then waits for the gate.
+    if (heard_.gate && !files().connected() && is_stopped(child_)) heard_.gate.abort();
     if (is_replaceable() && still == kLooksUntilReplaced) return kill_process("restart");
     if (still == looks_max_ && heard_.connection && !heard_.ended_cleanly) {
       hung_ = asked_to_end_ = true;
+      heard_.gate.abort();
       if (!heard_.connection->abort()) return kill_process("kill");
       log_error("mount.hangs", "mountpoint={} pid={} action=abort", quoted(mount_.mountpoint), child_);
     }
@@ -267,7 +272,8 @@ class Guardian {
                     .session = heard_.session,
                     .requester = remount_.requester.fd(),
                     .keeper = mount_.keeper ? mount_.keeper->connection() : -1,
-                    .credentials = mount_.credentials};
+                    .credentials = mount_.credentials,
+                    .mount_namespace = mount_.mount_namespace};
     next.failed_starts = count_failed_starts(mount_.succession ? mount_.succession->failed_starts : 0, death);
     const OwnedFile own(::open("/proc/self/exe", O_PATH | O_CLOEXEC));
     if (leaving_ && heard_.handed_over) next.reason = "'cairn hold' has ended";
@@ -342,6 +348,8 @@ class Guardian {
     leaving_ = false;
     if (mount_.keeper && heard_.device) mount_.keeper->release(files());
     heard_.device = {};
+    heard_.gate.abort();
+    heard_.gate.close();
     tell_requester("failed the mount has ended");
   }
 

@@ -32,6 +32,7 @@ struct GuardedMount {
 
   int memory = -1;                       // -1: the process is never replaced
   int credentials = -1;                  // Succession::credentials
+  int mount_namespace = -1;              // Succession::mount_namespace
   std::vector<std::string> arguments;    // of `cairn mount`, with the program's name
   std::optional<Succession> succession;  // the mount exists already
   MountKeeper* keeper = nullptr;

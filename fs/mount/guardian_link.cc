@@ -7,12 +7,15 @@
 
 namespace cairn {
 
-void GuardianLink::mounted(const KernelConnection& connection, int device) {
+void GuardianLink::mounted(const KernelConnection& connection, int device, GateFiles gate) {
   // The kernel's control files cannot always be opened.
   KernelConnection::Files control = connection.files();
-  if (control[0] < 0 || control[1] < 0) control = {-1, -1};
+  if (control[0] < 0 || control[1] < 0) {
+    control = {-1, -1};
+    gate = {};
+  }
   send_message(socket(), "mounted " + std::to_string(connection.device_number()),
-               std::array{device, control[0], control[1]});
+               std::array{device, control[0], control[1], gate.connection, gate.envelope});
 }
 
 GuardianLink::Order GuardianLink::hear() {
@@ -43,7 +46,8 @@ void GuardianEar::take(SocketMessage message) {
     if (heard_.connection) heard_.connection->forget_mountpoint();
   }
   if (message.verb == "mounted") {
-    message.files.resize(3);
+    message.files.resize(5);
+    heard_.gate = {.connection = message.files[3].release(), .envelope = message.files[4].release()};
     heard_.device = std::move(message.files[0]);
     heard_.connection.emplace(static_cast<uint32_t>(number), mountpoint_,
                               KernelConnection::Files{message.files[1].release(), message.files[2].release()});

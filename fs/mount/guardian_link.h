@@ -7,6 +7,7 @@
 
 #include "common/base/ids.h"
 #include "fs/fuse/loop_watch.h"
+#include "fs/mount/gate/gate_files.h"
 #include "fs/mount/kernel_connection.h"
 #include "fs/mount/restart/socket_messages.h"
 
@@ -22,7 +23,7 @@ class GuardianLink {
   LoopWatch& loop() { return loop_; }
   int memory() const { return memory_; }
   // From now until ended_cleanly(), the watchdog acts if this process dies or its loop hangs.
-  void mounted(const KernelConnection& connection, int device);
+  void mounted(const KernelConnection& connection, int device, GateFiles gate);
   // Another process could continue from now on.
   void ready() { send_message(socket(), "ready"); }
   // It was asked to unmount, so it must not be replaced.
@@ -64,6 +65,7 @@ class GuardianEar {
   struct Heard {
     std::optional<KernelConnection> connection;  // set once the filesystem is mounted
     OwnedFile device;
+    GateFiles gate;
     SessionId session;
     bool ready = false;
     bool ending = false;

@@ -28,6 +28,11 @@ OwnedFile open_connections() {
 
 }  // namespace
 
+OwnedFile open_control_file(uint32_t device_number, const char* name) {
+  const std::string path = std::to_string(device_number) + "/" + name;
+  return OwnedFile(::openat(open_connections().fd(), path.c_str(), O_WRONLY | O_CLOEXEC));
+}
+
 KernelConnection::KernelConnection(uint32_t device_number, std::string mountpoint)
     : device_number_(device_number), mountpoint_(std::move(mountpoint)) {
   const OwnedFile folder = open_connections();

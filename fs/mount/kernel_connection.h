@@ -13,6 +13,9 @@
 
 namespace cairn {
 
+// Opens a file in /sys/fs/fuse/connections/`device_number` for writing.
+OwnedFile open_control_file(uint32_t device_number, const char* name);
+
 class KernelConnection {
  public:
   // No connection.

@@ -106,6 +106,11 @@ MountProcess::MountProcess(RealWorld& world, MountOptions options, std::shared_p
       record_(new_mount_record(options_.mountpoint, text_of(options_.client.masters))),
       pool_(world.make_pool("mount", 2)),
       run_files_(world),
+      syncs_(world, options_,
+             [this](const std::string& why) {
+               record_.why_sync_names = why;
+               record_outdated_ = true;
+             }),
       control_(world.executor(), world.clock(), world.transport(),
                {.keep_alive = false, .accept_failed_event = "control.accept_failed"}),
       monitoring_(world.executor(), world.clock(), world.plain_transport()),
@@ -149,6 +154,7 @@ Task<Result<void>> MountProcess::start() {
   ::prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);  // ignores a missing permission: the flag is optional
   Result<void> done = open_memory();
   if (!done) co_return done;
+  co_await syncs_.open_gate();
   // This process must not overtake the previous one's last answers to SETATTR or LINK, and does not know their files.
   // The wait cannot come later: a connected client may need to drop the kernel's pages at any time.
   if (options_.succession) {
@@ -203,17 +209,19 @@ Task<Result<void>> MountProcess::mount_new() {
   kept_.root = root->value;
   keep_mount();
   create_session();
-  Result<void> mounted = session_->mount();
+  Result<void> mounted = co_await syncs_.mount(*session_);
   if (!mounted) co_return mounted;
-  guardian_.mounted(session_->connection(), session_->device());
+  guardian_.mounted(session_->connection(), session_->device(), syncs_.gate_files());
   tell_session();
   tasks_.spawn(watch_session());
   Result<void> initialised = co_await session_->initialised();
+  if (initialised) co_await syncs_.refuse_syncfs(*pool_);
   co_return initialised;
 }
 
 void MountProcess::create_session() {
   session_ = std::make_unique<FuseSession>(world_, *file_system_, options_, InodeId(kept_.root), guardian_.loop());
+  syncs_.connect(*file_system_, *session_);
   if (InodeId(kept_.root) == kUnknownRoot) session_->set_root_finder([this] { return learn_root(); });
 }
 
@@ -253,6 +261,7 @@ Result<void> MountProcess::open_memory() {
   if (!opened) return opened.error();
   client.memory = std::move(*opened);
   options_.memory_file = guardian_.memory();
+  if (!options_.succession) client.memory->require_format(kStateFormatOfGates);
   if (!options_.succession) return {};
   std::vector<StateMemory::Found<KeptMount>> found = client.memory->take<KeptMount>();
   if (found.empty()) return Error(ErrorCode::kCorrupt, "the state of the previous process is damaged");
@@ -453,8 +462,9 @@ Task<int> MountProcess::finish() {
   const TimePoint deadline = world_.clock().now() + options_.flush_timeout;
   TaskGroup limit(world_.executor(), world_.clock());
   if (file_system_) limit.spawn(give_up_at(deadline + kLastAttempt, &limit));
+  if (session_ && (!over_ || !clean)) session_->abort();
+  co_await syncs_.stop();
   if (session_) {
-    if (!over_ || !clean) session_->abort();
     co_await detach_on_pool();  // still mounted unless the kernel ended the session
     guardian_.unmounted();
     co_await leave_mountpoint();

@@ -13,6 +13,7 @@
 #include "common/runtime/task_group.h"
 #include "common/tls/credentials.h"
 #include "fs/client/file_system.h"
+#include "fs/mount/gate/kernel_syncs.h"
 #include "fs/mount/guardian_link.h"
 #include "fs/mount/mount_outcome.h"
 #include "fs/mount/run_files.h"
@@ -95,6 +96,7 @@ class MountProcess {
   bool flushed_ = false;                          // for the successor
   std::unique_ptr<FileSystem> file_system_;
   std::unique_ptr<FuseSession> session_;
+  KernelSyncs syncs_;
   HttpServer control_;
   HttpServer monitoring_;  // MountOptions::http
   int signals_ = 0;  // requests to end

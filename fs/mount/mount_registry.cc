@@ -50,10 +50,12 @@ std::string to_text(const MountRecord& record) {
   const auto line = [](const std::string& path) { return replaced(path, '\n', '\0'); };
   return fmt::format(
       "mountpoint={}\nmasters={}\ncluster={}\npid={}\nstart_time={}\nguardian_pid={}\nguardian_start_time={}\n"
-      "socket={}\nlog_file={}\nleft={:d}\nwatchdog_socket={}\ndevice_minor={}\ntls_folder={}\nmissing_features={}\n",
+      "socket={}\nlog_file={}\nleft={:d}\nwatchdog_socket={}\ndevice_minor={}\ntls_folder={}\nmissing_features={}\n"
+      "why_sync_names={}\n",
       line(record.mountpoint), record.masters, record.cluster, record.process.pid, record.process.start_time,
       record.guardian.pid, record.guardian.start_time, line(record.socket), line(record.log_file), record.left,
-      line(record.watchdog_socket), record.device_number, line(record.tls_folder), record.missing_features);
+      line(record.watchdog_socket), record.device_number, line(record.tls_folder), record.missing_features,
+      line(record.why_sync_names));
 }
 
 MountRecord from_text(std::string_view text, std::string path) {
@@ -76,6 +78,7 @@ MountRecord from_text(std::string_view text, std::string path) {
           .device_number = leading_number<uint32_t>(values["device_minor"]),
           .tls_folder = values["tls_folder"],
           .missing_features = values["missing_features"],
+          .why_sync_names = values["why_sync_names"],
           .left = values["left"] == "1"};
 }
 

@@ -33,6 +33,7 @@ struct MountRecord {
   uint32_t device_number = 0;   // as in KernelMount; 0: unknown, as with mounts up to 0.3.0
   std::string tls_folder;       // with its certificate; empty: none, or a mount up to 0.4.0
   std::string missing_features;  // see KernelChannel; empty: none, or a mount up to 0.4.0
+  std::string why_sync_names;    // why the mount has chosen names=sync; empty: it has not
   bool left = false;       // unmounted, but still writing back data
 };
 

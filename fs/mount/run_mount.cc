@@ -21,6 +21,7 @@
 #include "fs/client/master/end_session.h"
 #include "fs/fuse/kernel_mount.h"
 #include "fs/mount/cache_folder.h"
+#include "fs/mount/gate/gate_place.h"
 #include "fs/mount/guardian.h"
 #include "fs/mount/inherited_files.h"
 #include "fs/mount/mount_process.h"
@@ -190,6 +191,8 @@ GuardedMount guarded(MountOptions& options, MountKeeper* keeper) {
                      .end_session = [&options](SessionId session) { end_dead_session(options, session); },
                      .arguments = {"cairn", "mount", options.source, options.mountpoint},
                      .succession = options.succession};
+  const int own_namespace = options.succession ? options.succession->mount_namespace : -1;
+  mount.mount_namespace = own_namespace >= 0 ? own_namespace : open_mount_namespace().release();
   if (!options.restart || options.source.empty()) return mount;
   Result<int> memory =
       options.succession ? options.succession->files.memory : StateMemory::create(options.client.write_buffer_bytes);
@@ -285,6 +288,7 @@ int run_in_background(MountOptions options) {
   }
   ::close(ends[0]);
   leave_terminal(options.log_file, ends[1]);
+  if (options.wants_gate) leave_user_slice();
   start_logging("cairn-mount", options.log_level, options.log_file);
   GuardedMount mount = guarded(options, nullptr);
   mount.leaves_session = true;

@@ -39,10 +39,13 @@ struct MountOptions {
   std::vector<std::string> selinux_options;  // such as context="LABEL"
   std::string extra_options;  // from `-o a,b`; passed to libfuse unchanged
 
+  bool wants_gate = false;     // see SyncGate; a mount that cannot have one works without it
+  bool chooses_names = false;  // the mount sets `client.names_local` itself, if its kernel waits for its data
+
   uint32_t max_background = 4096;  // requests that the kernel may have waiting here
   // How long the event loop polls before it sleeps (docs/internals/design.md 3.1).
   Duration poll = std::chrono::microseconds(50);
-  // How long to wait at the end until all written data is durable.
+  // How long to wait until all written data is durable: for `cairn sync`, and at the end after a signal.
   Duration flush_timeout = std::chrono::minutes(5);
   // How long the kernel does not cache what other mounts have changed. The mount itself does, so the next recall need
   // not notify the kernel.

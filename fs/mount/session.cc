@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <ranges>
+#include <sched.h>
 #include <unistd.h>
 #include <utility>
 
 #include "common/base/log.h"
 #include "fs/client/ahead/sequential_reads.h"
 #include "fs/fuse/kernel_mount.h"
+#include "fs/mount/gate/gate_loop.h"
 #include "fs/mount/restart/process_lock.h"
 
 namespace cairn {
@@ -42,9 +44,11 @@ std::string path_from_root(std::string_view subdir) {
   return path;
 }
 
-std::vector<std::string> libfuse_arguments(const MountOptions& options) {
-  std::string list = "subtype=cairn,default_permissions,max_read=" + std::to_string(kFuseMaxIoBytes) +
-                     ",fsname=" + escaped(source_of(options));
+std::vector<std::string> libfuse_arguments(const MountOptions& options, bool is_on_device = false) {
+  const std::string source = is_on_device ? source_as_name(source_of(options)) : source_of(options);
+  std::string list =
+      "subtype=cairn,default_permissions,max_read=" + std::to_string(kFuseMaxIoBytes) + ",fsname=" + escaped(source);
+  if (is_on_device) list += ",blkdev,blksize=" + std::to_string(::getpagesize());
   if (options.allow_other.value_or(::geteuid() == 0)) list += ",allow_other";
   if (options.client.read_only) list += ",ro";
   if (options.no_suid) list += ",nosuid";
@@ -62,7 +66,7 @@ std::vector<std::string> libfuse_arguments(const MountOptions& options) {
 
 // The replayer of an earlier process may still make a call, even if this one has other options.
 std::unique_ptr<RealReplayer> replayer_for(RealWorld& world, const MountOptions& options) {
-  if (options.inotify == InotifyMode::kOff && options.client.memory->format() < kStateFormatOfReplays) return nullptr;
+  if (options.inotify == InotifyMode::kOff && !options.client.memory->has_had_replayer()) return nullptr;
   return std::make_unique<RealReplayer>(world, options.mountpoint, options.memory_file);
 }
 
@@ -97,13 +101,34 @@ FuseSession::FuseSession(RealWorld& world, FileSystem& file_system, const MountO
       end_(world.executor()) {}
 
 Result<void> FuseSession::mount() {
-  Result<void> opened = server_.open(libfuse_arguments(options_));
+  const Result<void> mounted = mount_with(libfuse_arguments(options_));
+  return mounted ? begin_serving() : mounted;
+}
+
+// The loop must serve the device meanwhile. The thread has a working directory of its own, where the source is found.
+Task<Result<void>> FuseSession::mount_on(int block_device) {
+  const Result<OwnedFile> folder = name_device(block_device, source_as_name(source_of(options_)));
+  if (!folder) co_return folder.error();
+  auto mount_there = [this, there = folder->fd()]() -> Result<void> {
+    if (::unshare(CLONE_FS) != 0 || ::fchdir(there) != 0) return errno_error("finding the loop device");
+    return mount_with(libfuse_arguments(options_, /*is_on_device=*/true));
+  };
+  const std::unique_ptr<BlockingPool> pool = world_.make_pool("gate", 1);
+  const Result<void> mounted = co_await pool->run(mount_there);
+  co_return mounted ? begin_serving() : mounted;
+}
+
+Result<void> FuseSession::mount_with(std::vector<std::string> arguments) {
+  Result<void> opened = server_.open(std::move(arguments));
   // Without a file, the log goes to standard error, where the user also sees the system's reason for a refusal.
   if (opened) opened = server_.mount(options_.mountpoint, /*captures_messages=*/!options_.log_file.empty());
   if (!opened && !options_.selinux_options.empty())
     return Error(opened.code(), opened.error().context + "; does SELinux run here, and know " +
                                     options_.selinux_options.front() + "?");
-  if (!opened) return opened;
+  return opened;
+}
+
+Result<void> FuseSession::begin_serving() {
   std::vector<KernelMount> mounts = kernel_mounts();
   auto own = std::ranges::find(mounts.rbegin(), mounts.rend(), options_.mountpoint, &KernelMount::mountpoint);
   if (own == mounts.rend()) return Error(ErrorCode::kIo, options_.mountpoint + " was unmounted immediately");

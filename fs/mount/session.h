@@ -33,6 +33,8 @@ class FuseSession {
 
   // Mounts and starts to serve. `options.mountpoint` must be absolute.
   Result<void> mount();
+  // Instead: mounts on this block device. After a failure, mount() may be tried.
+  Task<Result<void>> mount_on(int block_device);
   // Instead: continues the mount of a previous process. `device` reads from the descriptor in `succession`.
   Result<void> take_over(const Succession& succession, std::unique_ptr<DeviceFile> device);
   // Completes when the kernel and libfuse have agreed on features. Fails if the kernel is too old.
@@ -45,6 +47,9 @@ class FuseSession {
   // See FuseServer.
   void set_root_finder(FuseServer::FindRoot find_root) { server_.set_root_finder(std::move(find_root)); }
   void set_root(InodeId root) { server_.set_root(root); }
+  void before_changes_return(std::function<void()> callback) { server_.before_changes_return(std::move(callback)); }
+  void before_unmount(std::function<Task<void>()> wait) { server_.before_unmount(std::move(wait)); }
+  Task<void> take_written_pages() { return server_.take_written_pages(); }
   Task<void> stop_reader() { return server_.stop_reader(); }
   // Updates the gauges.
   void collect() { server_.collect(); }
@@ -57,6 +62,8 @@ class FuseSession {
   Task<void> stop();
 
  private:
+  Result<void> mount_with(std::vector<std::string> arguments);
+  Result<void> begin_serving();
   void watch();
   void receive_requests();
   void end(SessionEnd why);

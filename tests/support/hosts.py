@@ -307,6 +307,7 @@ random 1 8
 urandom 1 9
 tty 5 0
 fuse 10 229
+loop-control 10 237
 DEVICES
 while read -r link target; do ln -s "$target" "$root/dev/$link"; done <<LINKS
 ptmx pts/ptmx

@@ -73,6 +73,8 @@ cairn_system_test(restart_limits_test restart_test.py LABELS ci
 cairn_system_test(parallel_writes_test parallel_writes_test.py LABELS ci)
 cairn_system_test(parallel_writes_long_test parallel_writes_test.py LABELS long ARGS five_hundred_restarts)
 cairn_system_test(hard_test hard_test.py LABELS ci)
+cairn_system_test(sync_test sync_test.py LABELS ci)
+cairn_system_test(sync_long_test sync_test.py LABELS long ARGS two_hundred_kills)
 cairn_system_test(hold_test hold_test.py LABELS ci)
 cairn_system_test(restart_programs_test restart_programs_test.py LABELS ci
   ARGS the_process_is_killed the_mount_is_remounted READS deploy/examples)
@@ -114,6 +116,7 @@ cairn_system_test(outage_long_test outage_test.py LABELS long ARGS --long)
 cairn_system_test(apps_test apps_test.py LABELS ci)
 # Several mounts on Debian 12's own kernel, in a virtual machine.
 cairn_system_test(old_kernel_test old_kernel_test.py LABELS long NEEDS linux_rules_test faulty_process)
+cairn_system_test(old_kernel_sync_test old_kernel_test.py LABELS long ARGS --linux 6.12 --only-sync)
 # The recipe for LUKS, and a boot with disks that are unlocked late, in a virtual machine.
 cairn_system_test(encrypted_disks_test encrypted_disks_test.py LABELS long READS deploy docs/encrypted-disks.md)
 # What older kernels lack is hidden from the programs.

@@ -304,14 +304,16 @@ class Cluster:
         for path in list(self.mounts):
             with contextlib.suppress(subprocess.TimeoutExpired, AssertionError):
                 record = self.mount_pids(path)
-                subprocess.run(["umount", "-l", path], stderr=subprocess.DEVNULL, timeout=30)
+                unmounting = subprocess.Popen(["umount", "-l", path], stderr=subprocess.DEVNULL)  # no signal ends its wait
                 try:
+                    unmounting.wait(patience)
                     subprocess.run([CAIRN, "umount", path], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=patience)
                 except subprocess.TimeoutExpired:  # open files, or unwritable data: the watchdog cleans up
                     print(f"        {path}: still used after {patience} s, killed", flush=True)
                     with contextlib.suppress(ProcessLookupError):
                         os.kill(int(record["guardian_pid"]), signal.SIGTERM)  # otherwise it replaces the process
                         os.kill(int(record["pid"]), signal.SIGKILL)
+                    unmounting.wait(PATIENCE)
         with contextlib.suppress(Exception):
             for program in self.programs().values():
                 if program["running"]:

@@ -78,7 +78,7 @@ def a_mount_comes_back_when_its_processes_are_killed(c):
     desk = c.hosts["desk"]
     process = "systemctl show -p MainPID --value cairn-mount@mnt-cairn"
     killed = desk.run(process).strip()
-    wait_for("systemd to keep all descriptors", lambda: desk.run("systemctl show -p NFileDescriptorStore --value cairn-mount@mnt-cairn").strip() == "4")
+    wait_for("systemd to keep all descriptors", lambda: desk.run("systemctl show -p NFileDescriptorStore --value cairn-mount@mnt-cairn").strip() == "7")
     desk.write("/run/systemd/system/reader.service", c.manual.block("ExecStartPre=findmnt") + "ExecStart=sleep infinity\n")
     reader = desk.run("systemctl start reader; systemctl show -p MainPID reader")
     desk.run("""exec 3>/mnt/cairn/kept; echo one >&3

@@ -1,9 +1,9 @@
-"""Runs linux_rules_test, coherence_test and parts of restart_test and hold_test on Debian 12's own kernel (6.1) in a virtual machine: QEMU with the
+"""Runs linux_rules_test, coherence_test and parts of restart_test, hold_test and sync_test on Debian 12's own kernel (6.1) in a virtual machine: QEMU with the
 kernel from its package, and this machine's files, read-only, below a layer in memory. Needs `deploy/install-deps.sh
 --long`. It is slow, because the processor is emulated. CAIRN_KVM=1 uses hardware virtualization, which does not work
 inside every virtual machine.
 
-    old_kernel_test.py [--package FILE.deb] [--command 'COMMAND ...']
+    old_kernel_test.py [--package FILE.deb | --linux 6.12] [--command 'COMMAND ...' | --only-sync]
 
 The default is the kernel of linux-image-amd64, fetched with apt-get.
 """
@@ -21,10 +21,15 @@ from support.virtual_machine import EMULATED, FASTER
 
 ROOT = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 SYSTEM = os.path.join(ROOT, "tests", "system")
-MODULES = ["virtio_pci", "virtio_console", "9pnet_virtio", "9p", "overlay", "fuse"]
+MODULES = ["virtio_pci", "virtio_console", "9pnet_virtio", "9p", "overlay", "fuse", "loop"]
 MEMORY = "6144"
 LONGEST = 5400  # seconds until the virtual machine counts as hanging
+KERNEL_PACKAGES = {"6.1": "linux-image-amd64", "6.12": "linux-image-6.12-amd64"}
+SYNC_COMMAND = ["python3", f"{SYSTEM}/sync_test.py", "twenty_kills_also_after_sync", "syncfs_covers_stores_into_mappings",
+                "a_waiting_call_survives_the_process", "killed_processes_release_a_waiting_call", "an_idle_mount_that_is_stopped_blocks_no_sync",
+                "a_container_ends_with_its_files_stored"]
 COMMANDS = [
+    SYNC_COMMAND,
     [f"{BUILD}/tests/linux_rules_test", "--gtest_brief=1"],
     ["python3", f"{SYSTEM}/coherence_test.py", "each_kind_of_change_is_seen_at_once"],
     ["python3", f"{SYSTEM}/restart_test.py", "open_files_stay", "accepted_writes_stay_while_no_server_has_them",
@@ -64,19 +69,21 @@ def modules_of(lib, version):
     return done
 
 
-def default_package():
-    depends = subprocess.run(["apt-cache", "depends", "linux-image-amd64"], stdout=subprocess.PIPE, check=True, text=True).stdout
-    name = next(line.split()[1] for line in depends.splitlines() if "linux-image-6.1" in line)
+def default_package(version):
+    depends = subprocess.run(["apt-cache", "depends", KERNEL_PACKAGES[version]], stdout=subprocess.PIPE, check=True, text=True).stdout
+    name = next(line.split()[1] for line in depends.splitlines() if f"linux-image-{version}." in line)
 
     def download(folder):
         subprocess.run(["apt-get", "download", name], cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
 
-    return glob.glob(f"{cached('kernel-package', name, download)}/*.deb")[0]
+    return glob.glob(f"{cached(f'kernel-package-{version}', name, download)}/*.deb")[0]
 
 
 def image_of(folder, package):
     """Unpacks the kernel's package. Returns (kernel, its modules)."""
     subprocess.run(["dpkg-deb", "-x", package, f"{folder}/package"], check=True)
+    if not os.path.exists(f"{folder}/package/lib"):
+        os.symlink("usr/lib", f"{folder}/package/lib")
     version = os.listdir(f"{folder}/package/lib/modules")[0]
     subprocess.run(["depmod", "-b", f"{folder}/package", version], check=True)
     return f"{folder}/package/boot/vmlinuz-{version}", modules_of(f"{folder}/package", version)
@@ -89,8 +96,9 @@ def first_files(folder, modules, script):
         os.makedirs(f"{root}/{name}")
     shutil.copy("/bin/busybox", f"{root}/bin/busybox")
     for module in modules:
-        shutil.copy(module, f"{root}/modules/")
-    init = INIT.replace("@MODULES@", " ".join(map(os.path.basename, modules))).replace("@SCRIPT@", script)
+        with open(f"{root}/modules/{os.path.basename(module).removesuffix('.xz')}", "wb") as f:
+            subprocess.run(["xz", "-dcf", module], stdout=f, check=True)
+    init = INIT.replace("@MODULES@", " ".join(os.path.basename(module).removesuffix(".xz") for module in modules)).replace("@SCRIPT@", script)
     with open(f"{root}/init", "w") as f:
         f.write(init)
     os.chmod(f"{root}/init", 0o755)
@@ -132,11 +140,14 @@ def main():
     arguments = sys.argv[1:]
     package = arguments[arguments.index("--package") + 1] if "--package" in arguments else None
     commands = [arguments[arguments.index("--command") + 1].split()] if "--command" in arguments else COMMANDS
+    if "--only-sync" in arguments:
+        commands = [SYNC_COMMAND]
+    version = arguments[arguments.index("--linux") + 1] if "--linux" in arguments else "6.1"
     for program in ("qemu-system-x86_64", "busybox", "cpio"):
         assert shutil.which(program), f"{program} is missing: deploy/install-deps.sh --long installs it"
     folder = tempfile.mkdtemp(prefix="cairn-old-kernel-", dir=os.path.join(ROOT, "build"))
     try:
-        kernel, modules = image_of(folder, os.path.abspath(package) if package else default_package())
+        kernel, modules = image_of(folder, os.path.abspath(package) if package else default_package(version))
         script = f"{folder}/commands.sh"
         with open(script, "w") as f:
             f.write("export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root TERM=dumb\nuname -r\nfailed=0\n")
@@ -144,7 +155,7 @@ def main():
                 f.write(f"{' '.join(command)} || {{ echo 'failed: {' '.join(command[:3])}'; failed=$((failed + 1)); }}\n")
             f.write("echo OLD-KERNEL $(uname -r) $failed\n")
         words = boot(folder, kernel, first_files(folder, modules, script))
-        assert words and (package or words[0].startswith("6.1.")), "it did not get to the end"
+        assert words and (package or words[0].startswith(f"{version}.")), "it did not get to the end"
         assert words[1] == "0", f"{words[1]} of {len(commands)} failed on {words[0]}"
         print(f"ok      the tests of several mounts on Linux {words[0]}", flush=True)
     finally:

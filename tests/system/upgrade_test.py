@@ -457,6 +457,8 @@ def a_remount_keeps_open_files(old):
         assert runs(old)
         keeps_what_is_open(f"{mount.path}/upgraded", f"{other}/upgraded", mount.remount)
         assert runs(NEW), "the earlier release runs again"
+        assert not mount.events("mount.durable_close")
+        assert "format 3" in run([f"{old}/cairn", "remount", other], check=False).stdout
         mount.check_nothing_lost()
         cluster.umount(mount.path)
         long_timeouts_of_names_are_honored(second, other)

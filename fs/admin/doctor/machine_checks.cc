@@ -74,6 +74,8 @@ MachineFacts look_at_machine() {
   for (const KernelMount& mount : kernel_mounts()) {
     const std::optional<MountRecord> record = record_of(mount);
     if (record) facts.missing_features += record->missing_features + ',';
+    if (record && record->mountpoint == mount.mountpoint && !record->why_sync_names.empty())
+      facts.slow_mounts.emplace_back(mount.mountpoint, record->why_sync_names);
     const Result<void> runs = record ? check_not_stopped(*record) : Result<void>();
     if (!runs) facts.stopped_mounts.push_back(mount.mountpoint + ": " + runs.error().context);
     if (!panics.empty() && record && runs && is_on_hard_mount(mount.mountpoint)) facts.hung_task_warning = panics;
@@ -116,6 +118,12 @@ void check_machine(const MachineFacts& facts, Diagnosis& diagnosis) {
     add("dead_mount", true, "the process of the mount " + path + " has ended", "mount it again with 'cairn mount'");
   for (const std::string& text : facts.stopped_mounts)
     add("stopped_mount", true, text, "continue its processes with 'kill -CONT'");
+  for (const auto& [path, why] : facts.slow_mounts) {
+    add("durable_close", false,
+        fmt::format("on {}, each close and each new name waits for the servers' disks, because {}", path, why),
+        "for faster small files, let root mount on the host; or use '-o names=local', and always end with 'cairn "
+        "umount'");
+  }
 }
 
 }  // namespace cairn

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "fs/admin/doctor/diagnosis.h"
@@ -21,6 +22,7 @@ struct MachineFacts {
   std::vector<std::string> failed_units;
   std::vector<std::string> dead_mounts;
   std::vector<std::string> stopped_mounts;  // with the remedy
+  std::vector<std::pair<std::string, std::string>> slow_mounts;  // with MountRecord::why_sync_names
 };
 // Blocking.
 MachineFacts look_at_machine();

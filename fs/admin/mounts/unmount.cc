@@ -11,6 +11,7 @@
 
 #include "common/base/error_words.h"
 #include "common/http/http_client.h"
+#include "common/runtime/boot_clock.h"
 #include "common/runtime/posix_disk.h"
 #include "common/runtime/task_group.h"
 #include "fs/admin/mounts/mount_copies.h"
@@ -23,6 +24,7 @@ namespace cairn {
 namespace {
 
 constexpr int kSuccessorWaitMs = 5000;
+constexpr Duration kUnmountWait = std::chrono::minutes(5);
 
 // Like Error::in(), but names the code of an error without a context.
 Error failure_of(const std::string& step, const Error& error) {
@@ -70,7 +72,7 @@ Result<Unmounted> leave_to_copies(const MountRecord& record, const std::vector<s
 
 // The kernel has unmounted it. Waits while the process writes back data.
 Result<Unmounted> wait_until_ended(Disk& disk, const MountRecord& record, const std::optional<MountOutcome>& outcome,
-                                   const ReportStep& report) {
+                                   const ReportStep& report, TimePoint until = boot_time_now() + kUnmountWait) {
   constexpr int kLookEveryMs = 50, kReportEveryMs = 5000;
   const std::string what = "umount " + record.mountpoint;
   for (int waited_ms = kLookEveryMs; is_alive(record.process); waited_ms += kLookEveryMs) {
@@ -82,6 +84,12 @@ Result<Unmounted> wait_until_ended(Disk& disk, const MountRecord& record, const 
     // The kernel reuses the number of a device that is gone.
     Result<MountRecord> now = find_mount(disk, record.mountpoint);
     if (!copies.empty() && now && now->process == record.process && !now->left) return leave_to_copies(record, copies);
+    if (boot_time_now() >= until) {
+      return Error(ErrorCode::kUnavailable,
+                   fmt::format("{0}: unmounted, but the servers have not taken all data yet. Process {1} keeps it, and "
+                               "writes it when they can; 'cairn sync {2}' waits for that, and 'kill {1}' discards it",
+                               what, record.process.pid, record.mountpoint));
+    }
     report(fmt::format("unmounted, waiting for the mount's process to finish; {} s", waited_ms / 1000));
   }
   const std::optional<std::string> left = outcome ? outcome->get() : unwritten_at_end(disk, record).value_or("");
@@ -159,6 +167,12 @@ Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportSt
     if (Result<void> synced = sync_device(*disk, place->device_number); !synced) return synced.error();
   }
   const std::optional<MountOutcome> outcome = record ? MountOutcome::of_process(record->process.pid) : std::nullopt;
+  // The kernel would wait for a stopped process, and nothing could end that wait.
+  if (const Result<void> runs =
+          mounted && record && is_gate_device(place->device_number) ? check_not_stopped(*record) : Result<void>();
+      !runs)
+    return failure_of("umount " + target, runs.error());
+  const TimePoint until = boot_time_now() + kUnmountWait;
   if (mounted && !unmount_when_idle(target)) {
     Error error = errno_error("umount " + target);
     if (error.code == ErrorCode::kBusy) return busy_mount(target, record);
@@ -167,7 +181,7 @@ Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportSt
     if (!unmounted) return failure_of("umount " + target, unmounted.error());
   }
   if (!record) return Unmounted{.mountpoint = target};
-  return wait_until_ended(*disk, *record, outcome, report);
+  return wait_until_ended(*disk, *record, outcome, report, until);
 }
 
 // The first SIGTERM ends a mount that has nothing to wait for, and the second one any other.

@@ -73,6 +73,7 @@ class Journal final : public OwnChanges {
   Task<Result<void>> wait_told(InodeId inode, TimePoint deadline) override;
   bool untold(InodeId inode) const override;
   bool empty() const { return entries_.empty(); }
+  size_t size() const { return entries_.size(); }
   // A caller waits for changes that were added by others: sends them without gathering more.
   void hurry() { hurry(last_); }
 

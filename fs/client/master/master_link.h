@@ -86,6 +86,8 @@ class MasterLink final : public ChunkMaster {
   Origin origin_of(const MetaOp& op, RequestId request) const { return origins_ ? origins_(op, request) : Origin(); }
   // Whether this mount may send a journal: all masters support it, and the mount wants it.
   bool takes_journals() const { return keeps_journal() && takes_journals_; }
+  bool has_local_names() const { return options_.names_local; }
+  void end_local_names() { options_.names_local = false; }
   // Whether actor() tells what the masters permit. False if the client's exports map its users in different ways.
   bool knows_actor() const { return takes_journals_; }
   // Whether any chunk of the cluster has a cold goal or is coded, as of the last renewal.

@@ -8,10 +8,12 @@
 
 namespace cairn {
 
-inline constexpr uint32_t kStateFormat = 2;
+inline constexpr uint32_t kStateFormat = 3;
 inline constexpr uint32_t kStateFormatOldest = 1;  // that this program reads; a new memory has it
 // The mount has had a replayer. An older program would carry out its calls.
 inline constexpr uint32_t kStateFormatOfReplays = 2;
+// A release after 0.7.0 has made the mount. An older program would not serve its gate, and has unsafe defaults.
+inline constexpr uint32_t kStateFormatOfGates = 3;
 
 enum class RecordKind : uint8_t {
   kSession = 1,

@@ -28,6 +28,7 @@ struct StateMemory::Head {
   std::array<std::byte, kScratchBytes> scratch{};
   uint64_t late_until_ns = 0;     // see note_late_answer()
   uint64_t late_noted_up_to = 0;  // a transaction; programs up to 0.6.0 commit without noting their answers
+  uint64_t has_had_replayer = 0;  // format 2 says so by itself
 };
 
 // The content follows: a DataPlace if `has_data`, the record's struct, and its tail.
@@ -157,6 +158,15 @@ void StateMemory::require_format(uint32_t format) {
   if (!enabled()) return;
   head_->oldest_reader = std::max(head_->oldest_reader, format);
   head_->format = std::max(head_->format, format);
+}
+
+bool StateMemory::has_had_replayer() const {
+  return enabled() && (head_->has_had_replayer != 0 || head_->format == kStateFormatOfReplays);
+}
+
+void StateMemory::note_replayer() {
+  require_format(kStateFormatOfReplays);
+  if (enabled()) head_->has_had_replayer = 1;
 }
 
 // Also undoes the open transaction.

@@ -106,6 +106,9 @@ class StateMemory {
   uint32_t format() const;
   // Keeps programs with a lower kStateFormat from taking over.
   void require_format(uint32_t format);
+  // Whether a process of this mount has had a replayer.
+  bool has_had_replayer() const;
+  void note_replayer();
   // Leaves the memory to the next process: nothing changes it from now on.
   void detach() { head_ = nullptr; }
 

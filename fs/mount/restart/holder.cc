@@ -13,6 +13,7 @@
 #include "common/runtime/boot_clock.h"
 #include "common/runtime/notify_ready.h"
 #include "fs/fuse/leading_number.h"
+#include "fs/mount/gate/gate_place.h"
 #include "fs/mount/restart/standby.h"
 #include "fs/mount/restart/succession.h"
 
@@ -165,6 +166,7 @@ class Holder {
       if (mount.claimant >= 0) send_message(mount.claimant, "refused the mount has just ended");
       // A dead process may still have the device open.
       [[maybe_unused]] const ssize_t aborted = abandoned ? ::write(mount.files.control[0], "1", 1) : 0;
+      if (abandoned) mount.files.gate.abort();
       mount.files.close();
       return true;
     }
@@ -193,6 +195,7 @@ Result<void> run_holder(const HolderOptions& options) {
   ::sigprocmask(SIG_BLOCK, &signals, nullptr);
   const OwnedFile signalled(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
   if (!signalled) return errno_error("signalfd");
+  const OwnedFile own_namespace = open_mount_namespace();
   Result<OwnedFile> listener = listen_for_messages(options.socket);
   if (!listener) return listener.error();
   log_info("hold.ready", "socket={}", quoted(options.socket));

@@ -11,6 +11,7 @@
 #include "common/runtime/boot_clock.h"
 #include "common/runtime/notify_ready.h"
 #include "fs/fuse/leading_number.h"
+#include "fs/mount/gate/gate_place.h"
 
 namespace cairn {
 
@@ -41,12 +42,21 @@ class SystemdKeeper final : public MountKeeper {
       if (name == "memory") offer.files.memory = fd;
       if (name == "abort") offer.files.control[0] = fd;
       if (name == "waiting") offer.files.control[1] = fd;
+      if (name == "gate") offer.files.gate.connection = fd;
+      if (name == "envelope") offer.files.gate.envelope = fd;
+      if (name == kNamespace) ::close(fd);
+    }
+    if (!offer.files.gate) {  // nobody could serve half of a gate, as SELinux may leave it
+      notify_service_manager("FDSTOREREMOVE=1\nFDNAME=gate");
+      offer.files.gate.close();
     }
     return std::optional(offer);
   }
 
   void keep(const MountFiles& files, bool is_new) override {
     if (!is_new) return;
+    const OwnedFile own(files.gate ? open_mount_namespace() : OwnedFile());
+    if (own) notify_service_manager(fmt::format("FDSTORE=1\nFDNAME={}\nFDPOLL=0", kNamespace), own.fd());
     for (const auto& [name, fd] : named(files)) {
       // systemd drops a descriptor that it cannot poll, such as one with O_PATH.
       const std::string polled = name == "waiting" ? "\nFDPOLL=0" : "";
@@ -55,17 +65,19 @@ class SystemdKeeper final : public MountKeeper {
   }
 
   void release(const MountFiles& files) override {
-    for (const auto& [name, fd] : named(files))
+    for (const auto& [name, fd] : named(files) | std::views::reverse)
       notify_service_manager("FDSTOREREMOVE=1\nFDNAME=" + name);
+    notify_service_manager(fmt::format("FDSTOREREMOVE=1\nFDNAME={}", kNamespace));
   }
 
  private:
   static constexpr std::string_view kDevice = "device-";
+  static constexpr std::string_view kNamespace = "namespace";
+  // systemd must never have the gate's connection without its envelope.
   static std::vector<std::pair<std::string, int>> named(const MountFiles& files) {
-    return {{"memory", files.memory},
-            {"abort", files.control[0]},
-            {"waiting", files.control[1]},
-            {fmt::format("{}{}", kDevice, files.device_number), files.device}};
+    return {{"memory", files.memory},        {"abort", files.control[0]},
+            {"waiting", files.control[1]},   {"envelope", files.gate.envelope},
+            {"gate", files.gate.connection}, {fmt::format("{}{}", kDevice, files.device_number), files.device}};
   }
 };
 

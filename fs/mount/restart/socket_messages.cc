@@ -17,7 +17,7 @@
 namespace cairn {
 
 namespace {
-constexpr size_t kFilesMax = 4;
+constexpr size_t kFilesMax = 6;
 constexpr size_t kTextBytesMax = 8192;  // a path, and some words
 constexpr int kBacklog = 64;
 
@@ -57,6 +57,33 @@ bool is_trusted(int socket) {
   const std::optional<ucred> peer = peer_of(socket);
   return peer && (peer->uid == 0 || peer->uid == ::geteuid());
 }
+
+std::optional<SocketMessage> read_message(int socket, int flags) {
+  std::array<char, kTextBytesMax> bytes{};
+  iovec piece{bytes.data(), bytes.size()};
+  Control control;
+  msghdr head{};
+  head.msg_iov = &piece;
+  head.msg_iovlen = 1;
+  head.msg_control = control.bytes;
+  head.msg_controllen = sizeof control.bytes;
+  ssize_t got = ::recvmsg(socket, &head, flags | MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+  // A peer that has left messages unread causes this error once, before its own last messages.
+  if (got < 0 && errno == ECONNRESET) got = ::recvmsg(socket, &head, flags | MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+  if (got < 0 && (errno == EAGAIN || errno == EINTR)) return std::nullopt;
+  SocketMessage message;
+  if (got <= 0) return message;
+  const std::string_view text(bytes.data(), static_cast<size_t>(got));
+  message.verb = text.substr(0, text.find(' '));
+  message.rest = text.substr(std::min(message.verb.size() + 1, text.size()));
+  const cmsghdr* rights = CMSG_FIRSTHDR(&head);
+  if (!rights || rights->cmsg_type != SCM_RIGHTS) return message;
+  std::vector<int> files((rights->cmsg_len - CMSG_LEN(0)) / sizeof(int));
+  std::memcpy(files.data(), CMSG_DATA(rights), files.size() * sizeof(int));
+  for (int fd : files)
+    message.files.emplace_back(fd);
+  return message;
+}
 }  // namespace
 
 bool send_message(int socket, std::string_view text, std::span<const int> files) {
@@ -83,30 +110,12 @@ bool send_message(int socket, std::string_view text, std::span<const int> files)
 std::optional<SocketMessage> receive_message(int socket, Duration wait) {
   pollfd readable{.fd = socket, .events = POLLIN, .revents = 0};
   if (wait > Duration::zero()) ::poll(&readable, 1, static_cast<int>(wait / std::chrono::milliseconds(1)));
-  std::array<char, kTextBytesMax> bytes{};
-  iovec piece{bytes.data(), bytes.size()};
-  Control control;
-  msghdr head{};
-  head.msg_iov = &piece;
-  head.msg_iovlen = 1;
-  head.msg_control = control.bytes;
-  head.msg_controllen = sizeof control.bytes;
-  ssize_t got = ::recvmsg(socket, &head, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-  // A peer that has left messages unread causes this error once, before its own last messages.
-  if (got < 0 && errno == ECONNRESET) got = ::recvmsg(socket, &head, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-  if (got < 0 && (errno == EAGAIN || errno == EINTR)) return std::nullopt;
-  SocketMessage message;
-  if (got <= 0) return message;
-  const std::string_view text(bytes.data(), static_cast<size_t>(got));
-  message.verb = text.substr(0, text.find(' '));
-  message.rest = text.substr(std::min(message.verb.size() + 1, text.size()));
-  const cmsghdr* rights = CMSG_FIRSTHDR(&head);
-  if (!rights || rights->cmsg_type != SCM_RIGHTS) return message;
-  std::vector<int> files((rights->cmsg_len - CMSG_LEN(0)) / sizeof(int));
-  std::memcpy(files.data(), CMSG_DATA(rights), files.size() * sizeof(int));
-  for (int fd : files)
-    message.files.emplace_back(fd);
-  return message;
+  return read_message(socket, 0);
+}
+
+std::vector<OwnedFile> peek_files(int socket) {
+  std::optional<SocketMessage> message = read_message(socket, MSG_PEEK);
+  return message ? std::move(message->files) : std::vector<OwnedFile>();
 }
 
 Result<OwnedFile> listen_for_messages(const std::string& path) {

@@ -24,6 +24,8 @@ struct SocketMessage {
 bool send_message(int socket, std::string_view text, std::span<const int> files = {});
 // No value if none arrives in time.
 std::optional<SocketMessage> receive_message(int socket, Duration wait = {});
+// Copies of the descriptors in the next message, which stays in the socket.
+std::vector<OwnedFile> peek_files(int socket);
 
 // Replaces a socket file on which nothing listens.
 Result<OwnedFile> listen_for_messages(const std::string& path);

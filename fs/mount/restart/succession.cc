@@ -15,11 +15,12 @@ constexpr std::string_view kReason = "reason=";         // the last key: its val
 }  // namespace
 
 MountFiles MountFiles::take(std::vector<OwnedFile> files, uint32_t device_number) {
-  files.resize(4);
+  files.resize(6);
   return {.device = files[0].release(),
           .memory = files[1].release(),
           .control = {files[2].release(), files[3].release()},
-          .device_number = device_number};
+          .device_number = device_number,
+          .gate = {.connection = files[4].release(), .envelope = files[5].release()}};
 }
 
 bool MountFiles::connected() const {
@@ -34,8 +35,9 @@ void MountFiles::close() {
 }
 
 std::vector<int> Succession::descriptors() const {
-  std::vector<int> all{files.device,     files.memory, files.control[0], files.control[1],
-                       previous_program, requester,    keeper,           credentials};
+  const std::array own = files.all();
+  std::vector<int> all(own.begin(), own.end());
+  all.insert(all.end(), {previous_program, requester, keeper, credentials, mount_namespace});
   std::erase(all, -1);
   return all;
 }
@@ -44,11 +46,12 @@ std::string to_text(const Succession& succession) {
   const MountFiles& files = succession.files;
   return fmt::format(
       "device={},memory={},abort={},waiting={},minor={},planned={:d},own_fault={:d},failed_starts={},since_ns={},"
-      "session={},previous_program={},requester={},keeper={},credentials={},{}{}",
+      "session={},previous_program={},requester={},keeper={},credentials={},gate={},envelope={},namespace={},{}{}",
       files.device, files.memory, files.control[0], files.control[1], files.device_number, succession.planned,
       succession.own_fault, succession.failed_starts, succession.since.time_since_epoch().count(),
       static_cast<int64_t>(succession.session.value), succession.previous_program, succession.requester,
-      succession.keeper, succession.credentials, kReason, succession.reason);
+      succession.keeper, succession.credentials, files.gate.connection, files.gate.envelope, succession.mount_namespace,
+      kReason, succession.reason);
 }
 
 Result<Succession> parse_succession(std::string_view text) {
@@ -65,7 +68,8 @@ Result<Succession> parse_succession(std::string_view text) {
   return Succession{.files = {.device = file("device"),
                               .memory = file("memory"),
                               .control = {file("abort"), file("waiting")},
-                              .device_number = static_cast<uint32_t>(numbers["minor"])},
+                              .device_number = static_cast<uint32_t>(numbers["minor"]),
+                              .gate = {.connection = file("gate"), .envelope = file("envelope")}},
                     .reason = std::string(text.substr(std::min(reason + kReason.size(), text.size()))),
                     .planned = numbers["planned"] != 0,
                     .own_fault = numbers["own_fault"] != 0,
@@ -75,7 +79,8 @@ Result<Succession> parse_succession(std::string_view text) {
                     .previous_program = file("previous_program"),
                     .requester = file("requester"),
                     .keeper = file("keeper"),
-                    .credentials = file("credentials")};
+                    .credentials = file("credentials"),
+                    .mount_namespace = file("namespace")};
 }
 
 uint32_t count_failed_starts(uint32_t before, const Death& death) {

@@ -11,6 +11,7 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/runtime/clock.h"
+#include "fs/mount/gate/gate_files.h"
 #include "fs/mount/restart/socket_messages.h"
 
 namespace cairn {
@@ -21,8 +22,9 @@ struct MountFiles {
   int memory = -1;                     // StateMemory
   std::array<int, 2> control{-1, -1};  // KernelConnection::Files
   uint32_t device_number = 0;
+  GateFiles gate = {};  // only with the control files
 
-  std::array<int, 4> all() const { return {device, memory, control[0], control[1]}; }
+  std::array<int, 6> all() const { return {device, memory, control[0], control[1], gate.connection, gate.envelope}; }
   // From a message with all(), without those that are missing.
   static MountFiles take(std::vector<OwnedFile> files, uint32_t device_number);
   // False once the kernel has ended the connection.
@@ -46,6 +48,7 @@ struct Succession {
   int requester = -1;         // `cairn remount`, which waits for the outcome
   int keeper = -1;            // the connection to `cairn hold`
   int credentials = -1;       // kept_credentials.h
+  int mount_namespace = -1;   // open_mount_namespace()
 
   std::vector<int> descriptors() const;
 };

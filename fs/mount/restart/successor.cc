@@ -104,6 +104,7 @@ Result<std::optional<Succession>> take_held_mount(const MountOptions& options, M
   if (handed_over && !previous_process_ends(files.memory))
     handed_over = Error(ErrorCode::kBusy, "the previous process of " + options.mountpoint + " still exists: kill it");
   if (!handed_over) {
+    if (options.hold == "systemd") files.gate.abort();  // systemd keeps it without a limit, and `sync` would wait
     files.close();
     return handed_over.error();
   }

@@ -130,6 +130,17 @@ TEST_F(StateMemoryTest, OnlyAMountWithAReplayerLocksOutOlderReleases) {
   }
 }
 
+TEST_F(StateMemoryTest, AReplayerIsKnownInBothFormats) {
+  memory_->require_format(kStateFormatOfReplays);  // as in 0.7.0
+  restart();
+  EXPECT_TRUE(memory_->has_had_replayer());
+  memory_->require_format(kStateFormatOfGates);
+  EXPECT_FALSE(memory_->has_had_replayer());
+  memory_->note_replayer();
+  restart();
+  EXPECT_TRUE(memory_->has_had_replayer());
+}
+
 TEST_F(StateMemoryTest, UnusedMemoryReturnsToTheKernel) {
   if (!can_return_memory()) GTEST_SKIP() << "this emulator keeps all memory";
   for (uint64_t key = 0; key < 16; ++key)

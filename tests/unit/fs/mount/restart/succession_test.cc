@@ -6,17 +6,18 @@ namespace cairn {
 namespace {
 
 TEST(Succession, SurvivesItsTextAndKeysOfLaterReleases) {
-  const Succession given{.files = {.device = 3, .memory = 4, .control = {5, -1}, .device_number = 77},
+  const Succession given{.files = {.device = 3, .memory = 4, .control = {5, -1}, .device_number = 77, .gate = {6, 7}},
                          .reason = "crash: a=b, c",
                          .own_fault = true,
                          .failed_starts = 2,
                          .since = TimePoint(std::chrono::hours(5000)),
                          .session = SessionId(UINT64_MAX),
-                         .keeper = 9};
+                         .keeper = 9,
+                         .mount_namespace = 10};
   const Result<Succession> parsed = parse_succession("later=1," + to_text(given));
   ASSERT_TRUE(parsed);
   EXPECT_EQ(to_text(given), to_text(*parsed));
-  EXPECT_EQ((std::vector{3, 4, 5, 9}), parsed->descriptors());
+  EXPECT_EQ((std::vector{3, 4, 5, 6, 7, 9, 10}), parsed->descriptors());
   EXPECT_FALSE(parse_succession("nonsense"));
 }
 
