@@ -29,6 +29,7 @@ constexpr Duration kDetachGrace = std::chrono::seconds(3);
 // signal on. If the watchdog is killed, one signal comes for each of its threads.
 constexpr Duration kOneRequest = std::chrono::seconds(1);
 constexpr Duration kLastAttempt = std::chrono::seconds(5);  // after `flush_timeout`
+constexpr Duration kLookForSignal = std::chrono::milliseconds(200);
 constexpr size_t kUnsyncedLogged = 20;
 constexpr Duration kFlushForSuccessor = std::chrono::seconds(4);
 constexpr std::chrono::milliseconds kLogWaitAtHandOver(20);
@@ -461,7 +462,7 @@ Task<int> MountProcess::finish() {
   orders_.reset();
   const TimePoint deadline = world_.clock().now() + options_.flush_timeout;
   TaskGroup limit(world_.executor(), world_.clock());
-  if (file_system_) limit.spawn(give_up_at(deadline + kLastAttempt, &limit));
+  if (file_system_) limit.spawn(give_up_after_signal(deadline, &limit));
   if (session_ && (!over_ || !clean)) session_->abort();
   co_await syncs_.stop();
   if (session_) {
@@ -474,7 +475,7 @@ Task<int> MountProcess::finish() {
   if (file_system_) {
     size_t unsynced = file_system_->unsynced().size();
     if (unsynced > 0) log_info("mount.flushing", "files={}", unsynced);
-    closed = co_await file_system_->close(deadline);
+    closed = co_await file_system_->close(signals_ > 0 ? deadline : kNever);
     // An earlier loss fails `cairn umount`, but not this process: its supervisor would mount again.
     complete = closed;
     if (complete) complete = co_await file_system_->report_losses();
@@ -496,9 +497,16 @@ Task<int> MountProcess::finish() {
   co_return clean&& closed ? 0 : 1;
 }
 
-// Each request that waits for servers has its own timeout, and a sync makes several. The watchdog cleans up.
-Task<void> MountProcess::give_up_at(TimePoint deadline, TaskGroup* tasks) {
-  const Result<void> slept = co_await tasks->sleep_until(deadline);
+// Nobody may be watching an unmount, so only a signal permits dropping data. The watchdog cleans up.
+Task<void> MountProcess::give_up_after_signal(TimePoint deadline, TaskGroup* tasks) {
+  Result<void> slept = co_await tasks->sleep_until(deadline);
+  if (slept && signals_ == 0) {
+    log_warning("mount.keeps_data", "mountpoint={} files={} pid={}", quoted(options_.mountpoint),
+                file_system_->unsynced().size(), ::getpid());
+  }
+  while (slept && signals_ == 0)
+    slept = co_await tasks->sleep_for(kLookForSignal);
+  if (slept) slept = co_await tasks->sleep_for(kLastAttempt);
   if (!slept) co_return;
   const size_t files = file_system_->unsynced().size();
   const std::string data = files == 0 ? "" : fmt::format("the unsynced data of {} file(s), and ", files);

@@ -70,7 +70,7 @@ class MountProcess {
   Task<void> write_mappings();
   Task<void> detach_on_pool();
   Task<int> finish();
-  Task<void> give_up_at(TimePoint deadline, TaskGroup* tasks);
+  Task<void> give_up_after_signal(TimePoint deadline, TaskGroup* tasks);
   void log_unsynced();
   void add_monitoring_pages(HttpServer& server);
   Task<void> serve_monitoring(Address address);

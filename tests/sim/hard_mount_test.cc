@@ -124,6 +124,20 @@ TEST_F(HardMount, WaitsEndOneTimeoutAfterTheMountIsSoftened) {
   EXPECT_TRUE(space->has_value() && !space->value());
 }
 
+TEST_F(HardMount, AnUnmountedProcessKeepsItsDataThroughALongOutage) {
+  write_without_servers();
+  cluster_->pause_masters();
+  EXPECT_GT(fs().backlog().size, 0U);
+  fs().callers_are_gone();
+  const auto closed = begin(fs().close(kNever));
+  pass(12min);
+  EXPECT_FALSE(closed->has_value());
+  cluster_->resume_masters();
+  start_servers();
+  EXPECT_TRUE(outcome(closed));
+  EXPECT_EQ(text_of(outcome(begin(read_range(fs(1), file_.inode, 0, 3), 1)).value()), "new");
+}
+
 TEST_F(HardMount, ServersThatAreDownDoNotCountAsFull) {
   crash_servers();
   pass(100s);

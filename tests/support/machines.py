@@ -1,8 +1,10 @@
 """A cluster with certificates on four machines, each of which is a network namespace."""
 
 import contextlib
+import glob
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -126,6 +128,10 @@ class Machines:
         with contextlib.suppress(Exception):
             subprocess.run(["umount", "-l", self.mnt], stderr=subprocess.DEVNULL, timeout=PATIENCE)
             subprocess.run([CAIRN, "umount", self.mnt], env=self.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=PATIENCE)
+        for record in glob.glob(f"{self.env['CAIRN_RUN_DIR']}/*.mount"):  # its process would keep unwritable data forever
+            with contextlib.suppress(OSError), open(record) as f:
+                for pid in re.findall(r"^(?:guardian_)?pid=([1-9]\d*)$", f.read(), re.MULTILINE)[::-1]:
+                    os.kill(int(pid), signal.SIGKILL)
         for process in self.processes:
             process.send_signal(signal.SIGKILL)
             process.wait()

@@ -99,10 +99,12 @@ TEST_F(MountEnd, WhatCouldNotBeWrittenIsNamed) {
   EXPECT_NE(std::string::npos, log_text().find("clean=false")) << log_text();
 }
 
-TEST_F(MountEnd, ASyncThatNeverEndsIsGivenUp) {
+TEST_F(MountEnd, ASyncThatNeverEndsIsGivenUpOnlyAfterASignal) {
   mount({"never_durable", hold()});
   write_file_at(path("f"), "text");
   ASSERT_EQ(0, ::umount2(mountpoint_.c_str(), 0));
+  ASSERT_TRUE(eventually([this] { return log_text().contains("mount.keeps_data"); })) << log_text();
+  ASSERT_EQ(0, ::kill(record_.guardian.pid, SIGTERM));
   EXPECT_TRUE(wait_for_end(record_.guardian.pid));
   EXPECT_NE(std::string::npos, log_text().find("mount.not_written inode=")) << log_text();
 }
