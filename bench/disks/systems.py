@@ -145,7 +145,10 @@ class Cairn(Cluster):
             path = self.home / "config" / f"chunkserver-{number}.toml"
             text = re.sub(r"^(scrub_rate|kinds) = .*\n", "", path.read_text(), flags=re.MULTILINE)
             path.write_text(text.replace("[store]\n", f"[store]\n{settings}"))
-        run(self.program, "local", "up", "--dir", self.home, "--mount", self.root)
+        run(self.program, "local", "up", "--dir", self.home)
+        status = json.loads(subprocess.check_output([self.program, "local", "status", "--dir", self.home, "--json"]))
+        master = next(program["address"] for program in status["programs"] if program["name"] == "master")
+        run(self.program, "mount", master, self.root, "--mkdir", "-o", "names=local")  # the default outside this PID namespace
 
     def stop(self) -> None:
         if self._exists():

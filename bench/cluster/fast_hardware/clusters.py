@@ -36,11 +36,11 @@ class Cairn:
     def start(self) -> None:
         self.cluster.configure({name: {"chunkserver": {"http": f'"127.0.0.1:{port}"'}} for name, port in METRICS_PORTS.items()})
         self.cluster.up()
-        self.cluster.mount()
+        self.cluster.mount(options="names=local")  # the default outside this PID namespace
 
     def remount(self, options: str = "") -> None:
         self.cluster.umount(self.root)
-        self.cluster.mount(options=options)
+        self.cluster.mount(options=f"names=local,{options}")
 
     def knows_options(self, options: str) -> bool:
         answer = run([CAIRN, "mount", "--fake", "-o", options, self.cluster.masters(), self.root], check=False)
