@@ -146,7 +146,7 @@ class Cairn(Cluster):
             text = re.sub(r"^(scrub_rate|kinds) = .*\n", "", path.read_text(), flags=re.MULTILINE)
             path.write_text(text.replace("[store]\n", f"[store]\n{settings}"))
         run(self.program, "local", "up", "--dir", self.home)
-        status = json.loads(subprocess.check_output([self.program, "local", "status", "--dir", self.home, "--json"]))
+        status = json.loads(run(self.program, "local", "status", "--dir", self.home, "--json"))
         master = next(program["address"] for program in status["programs"] if program["name"] == "master")
         run(self.program, "mount", master, self.root, "--mkdir", "-o", "names=local")  # the default outside this PID namespace
 

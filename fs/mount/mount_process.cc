@@ -497,7 +497,7 @@ Task<int> MountProcess::finish() {
   co_return clean&& closed ? 0 : 1;
 }
 
-// Nobody may be watching an unmount, so only a signal permits dropping data. The watchdog cleans up.
+// An unmount may be automatic, so only a signal permits dropping data. The watchdog cleans up.
 Task<void> MountProcess::give_up_after_signal(TimePoint deadline, TaskGroup* tasks) {
   Result<void> slept = co_await tasks->sleep_until(deadline);
   if (slept && signals_ == 0) {

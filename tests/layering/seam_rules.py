@@ -7,6 +7,8 @@ from fnmatch import fnmatch
 from source_text import CODE_ENDINGS, Finding, blanked, files, line_of, read
 
 RUNTIME = ["common/runtime/*", "common/sim/*", "tests/unit/common/runtime/*", "tests/unit/common/sim/*"]
+# A thread with its own descriptors cannot return to a pool. The second file needs a server for such a thread.
+APART = ["fs/fuse/run_apart.cc", "fs/mount/gate/gate_kernel.cc"]
 # Tests of thread-safe code need threads. Logging uses one, so that no code waits for the log file.
 THREADS = ["common/runtime/*", "common/sim/*", "common/base/log_file.*", "tests/unit/common/*", "bench/*",
            "tests/unit/master/access/judge_threads_test.cc"]
@@ -28,11 +30,11 @@ RAW_SEAMS = [
     (r"\b(?:clock_gettime|gettimeofday|std\s*::\s*time|timerfd_create)\s*\(",
      "a raw clock: use the Clock of common/runtime", RUNTIME + ON_A_MOUNT + BESIDE_SYSTEMD + ["bench/*"]),
     (r"\bstd\s*::\s*(?:jthread|thread|async)\b(?!\s*::\s*(?:id|hardware_concurrency))|\bpthread_create\b",
-     "a raw thread: use the pools of common/runtime", THREADS + ON_A_MOUNT),
+     "a raw thread: use the pools of common/runtime", THREADS + ON_A_MOUNT + APART),
     (r"\b(?:random_device|getrandom|getentropy|RAND_bytes|arc4random)\b|\bs?rand\s*\(",
      "raw randomness: use the Random that is passed in", RANDOMNESS),
     (r"\bthis_thread\s*::\s*sleep_\w+|\b(?:usleep|nanosleep|clock_nanosleep)\s*\(|(?<!\w)::\s*sleep\s*\(",
-     "a sleep: if code or a test wants to sleep, a seam is missing", ["common/runtime/*", "bench/disks/disk_server.cc", *ON_A_MOUNT]),
+     "a sleep: if code or a test wants to sleep, a seam is missing", ["common/runtime/*", "bench/disks/disk_server.cc", "fs/mount/gate/gate_kernel.cc", *ON_A_MOUNT]),
 ]
 
 # The event loop of a mount must not wait for anything that a program using this mount can block. Any path may lead into
@@ -60,6 +62,9 @@ OFF_THE_LOOP = {
     "fs/mount/run_mount.cc": "before there is a mount, or when its loop has ended",
     "fs/mount/user_mount.cc": "before there is a mount",
     "fs/mount/inherited_files.cc": "before there is a mount, in the watchdog, and for commands",
+    "fs/mount/gate/gate_kernel.cc": "before there is a mount, on a pool",
+    "fs/mount/gate/gate_loop.cc": "before there is a mount, and only devices and private filesystems",
+    "fs/mount/gate/gate_place.cc": "this process's own files in /proc; the command runs before there is a mount",
     "fs/mount/guardian.cc": "another process",
     "fs/mount/replay/helper_process.cc": "it starts this program, which is not on the mount, and never waits for its end",
     "fs/mount/replay/replayed_calls.cc": "another process",

@@ -28,7 +28,7 @@ struct StateMemory::Head {
   std::array<std::byte, kScratchBytes> scratch{};
   uint64_t late_until_ns = 0;     // see note_late_answer()
   uint64_t late_noted_up_to = 0;  // a transaction; programs up to 0.6.0 commit without noting their answers
-  uint64_t has_had_replayer = 0;  // format 2 says so by itself
+  uint64_t has_had_replayer = 0;  // format 2 implies it
 };
 
 // The content follows: a DataPlace if `has_data`, the record's struct, and its tail.

@@ -11,7 +11,7 @@
 
 namespace cairn {
 
-// Does not own them. Whoever has the connection must also have the envelope.
+// Does not own them. A process with the connection must also have the envelope.
 struct GateFiles {
   int connection = -1;  // /dev/fuse of the loop device's backing file
   int envelope = -1;

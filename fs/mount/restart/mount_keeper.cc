@@ -46,7 +46,7 @@ class SystemdKeeper final : public MountKeeper {
       if (name == "envelope") offer.files.gate.envelope = fd;
       if (name == kNamespace) ::close(fd);
     }
-    if (!offer.files.gate) {  // nobody could serve half of a gate, as SELinux may leave it
+    if (!offer.files.gate) {  // SELinux may leave half of a gate, which no process could serve
       notify_service_manager("FDSTOREREMOVE=1\nFDNAME=gate");
       offer.files.gate.close();
     }
