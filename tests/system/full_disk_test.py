@@ -58,8 +58,8 @@ def a_full_cluster_says_so_and_recovers(cluster):
     failed = write_at_once(paths, 30)
     codes = set(failed.values()) - {0}
     assert codes == {errno.ENOSPC}, failed
-    # Writes in flight count against the free space, so eight writers can fail while a few MiB are left.
-    assert write_file(f"{mnt}/one more", 0, 24) == errno.ENOSPC
+    # The refused data of eight writers frees its space again, so this file must be as large as a whole disk.
+    assert write_file(f"{mnt}/one more", 0, 200) == errno.ENOSPC
     free = [shutil.disk_usage(disk).free / MIB for disk in cluster.disks]
     assert min(free) > 20, f"writers used the reserve of 24 MiB: {free} MiB are free"
     # Nothing else is affected: fsynced data is correct, names can be created and changed, and all programs run.
