@@ -1,4 +1,5 @@
 // With `names=sync`, a close that succeeds has made the file durable.
+#include <array>
 #include <cerrno>
 
 #include "tests/sim/two_kernels.h"
@@ -126,14 +127,15 @@ TEST_F(DurableClose, AProgramThatExitsWaitsForIt) {
 }
 
 TEST_F(DurableClose, AnExitWaitsOnlyOnceForAllItsFiles) {
-  const SimKernel::FilePtr first = written("/first", "data"), second = written("/second", "data");
+  const std::array files{written("/a", "data"), written("/b", "data"), written("/c", "data"), written("/d", "data")};
   pause_servers();
   kernel(0).begin_exit();
-  const auto given_up = begin(0, kernel(0).close(first));
-  ASSERT_TRUE(cluster_->simulator().run_until([&] { return given_up->has_value(); }, 5min));
-  const auto next = begin(0, kernel(0).close(second));
-  pass(500ms);
-  EXPECT_TRUE(next->has_value());
+  const TimePoint began = cluster_->simulator().now();
+  for (const SimKernel::FilePtr& file : files) {
+    const auto closed = begin(0, kernel(0).close(file));
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return closed->has_value(); }, 5min));
+  }
+  EXPECT_LE((cluster_->simulator().now() - began) / 1s, ClientOptions().request_timeout / 1s + 1);
 }
 
 TEST_F(DurableClose, AKilledProgramDoesNotWaitAndItsDataIsKept) {

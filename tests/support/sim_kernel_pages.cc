@@ -446,7 +446,7 @@ Task<int> SimKernel::fsync(FilePtr file) {
 Task<int> SimKernel::close(FilePtr file, uint64_t process) {
   int failed = co_await write_back_all(file->inode);
   if (flushes(file)) {
-    uint32_t thread = next_thread_++;
+    const uint32_t thread = is_exiting_ ? next_thread_ : next_thread_++;  // one thread closes all files of an exit
     executing_.insert(thread);
     Answer answer = co_await ask(FUSE_FLUSH, file->inode->number,
                                  bytes_of(fuse_flush_in{.fh = file->handle, .lock_owner = process}), {}, thread);

@@ -60,12 +60,23 @@ Task<void> CallerWatch::look_for_stopped_transfers() {
   }
 }
 
+void CallerWatch::note_exits() {
+  constexpr Duration kBetweenCloses = std::chrono::milliseconds(500);
+  const TimePoint now = tasks_.clock().now();
+  std::erase_if(exits_, [&](const auto& exit) { return now > exit.second.seen + kBetweenCloses; });
+  for (const Reply* reply : gate_.doubtful()) {
+    if (reply->may_end() && callers_.is_ending(reply->caller()))
+      exits_.try_emplace(reply->caller(), Exit{.began = reply->started(), .seen = now}).first->second.seen = now;
+  }
+}
+
 // A rate limit must cause no error. So the Throttle releases such a call, and its time begins then.
 bool CallerWatch::must_be_let_go(const Reply& reply) const {
   if (reply.is_limited()) return false;
-  if (reply.may_end() && callers_.is_ending(reply.caller())) {
-    return tasks_.clock().now() - reply.started() >= reply.exit_wait() || released_exits_.contains(reply.caller()) ||
-           callers_.fate(reply.caller()) != Fate::kLives;
+  const auto exit = exits_.find(reply.caller());
+  if (reply.may_end() && exit != exits_.end() && callers_.is_ending(reply.caller())) {
+    const Duration waited = tasks_.clock().now() - exit->second.began;
+    return waited >= reply.exit_wait() || callers_.fate(reply.caller()) != Fate::kLives;
   }
   if (!reply.interrupted()) return false;
   const CallerState state = callers_.state(reply.caller());
@@ -79,12 +90,9 @@ Task<void> CallerWatch::watch() {
     // Most requests are answered before the first check.
     Result<void> slept = co_await tasks_.sleep_for(kLookAtCallers);
     if (!slept) break;
-    const TimePoint now = tasks_.clock().now();
-    std::erase_if(released_exits_, [now](const auto& exit) { return now > exit.second + std::chrono::seconds(1); });
+    note_exits();
     for (Reply* reply : gate_.doubtful()) {
-      if (!must_be_let_go(*reply)) continue;
-      if (reply->may_end()) released_exits_[reply->caller()] = now;
-      reply->give_up();
+      if (must_be_let_go(*reply)) reply->give_up();
     }
   }
   watching_ = false;

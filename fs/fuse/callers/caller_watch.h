@@ -33,6 +33,7 @@ class CallerWatch {
   Task<void> watch();
   Task<void> look_for_signals(const FileSystem* file_system);
   Task<void> look_for_stopped_transfers();
+  void note_exits();
   bool must_be_let_go(const Reply& reply) const;
 
   RequestGate& gate_;
@@ -42,8 +43,12 @@ class CallerWatch {
   bool watching_ = false;
   // Threads whose read-ahead was just given up. The kernel then asks for the page again, in the same system call.
   std::set<int> stopped_;
-  // Exiting threads whose close was given up, and when. The kernel closes their files one after another.
-  std::map<int, TimePoint> released_exits_;
+  // Exiting threads that wait for a close. The kernel closes their files one after another.
+  struct Exit {
+    TimePoint began;
+    TimePoint seen;
+  };
+  std::map<int, Exit> exits_;
 };
 
 }  // namespace cairn
