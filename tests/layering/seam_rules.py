@@ -34,7 +34,8 @@ RAW_SEAMS = [
     (r"\b(?:random_device|getrandom|getentropy|RAND_bytes|arc4random)\b|\bs?rand\s*\(",
      "raw randomness: use the Random that is passed in", RANDOMNESS),
     (r"\bthis_thread\s*::\s*sleep_\w+|\b(?:usleep|nanosleep|clock_nanosleep)\s*\(|(?<!\w)::\s*sleep\s*\(",
-     "a sleep: if code or a test wants to sleep, a seam is missing", ["common/runtime/*", "bench/disks/disk_server.cc", "fs/mount/gate/gate_kernel.cc", *ON_A_MOUNT]),
+     "a sleep: if code or a test wants to sleep, a seam is missing",
+     ["common/runtime/*", "bench/disks/disk_server.cc", "fs/mount/gate/gate_kernel.cc", *ON_A_MOUNT]),
 ]
 
 # The event loop of a mount must not wait for anything that a program using this mount can block. Any path may lead into
