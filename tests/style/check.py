@@ -30,6 +30,9 @@ PAGE = "fs/dashboard/page"
 NEW_FOR_SECONDS = 24 * 3600
 HUNK = re.compile(r"@@ -\S+ \+(\d+)(?:,(\d+))? @@")
 ESLINT, TSC = (str(ROOT / "node_modules/.bin" / name) for name in ("eslint", "tsc"))  # from package-lock.json
+# Node.js can deadlock at its exit with a compilation in the background (its issue 54918).
+TOOL_ENVIRONMENT = os.environ | {"NODE_OPTIONS": "--jitless"}
+TOOL_SECONDS_MAX = 900  # so that a tool that hangs is named before a test's own limit
 TOOLS_OF_PART = {"format": ["clang-format-22"], "python": ["flake8", "mypy"], "shell": ["shellcheck"], "javascript": [ESLINT, TSC],
                  "text": [], "includes": [], "tidy": ["clang-tidy-22"]}
 # With these findings, flake8, shellcheck or clang-tidy could not parse the file. So they also count on old lines.
@@ -46,8 +49,9 @@ def run(*command: str, findings: re.Pattern[str] | None = None) -> str:
     """Returns the tool's output. Linters exit with 1 if they have findings, but so does a Python or Node.js program that crashes.
     So that status is accepted only if a line of the output matches `findings`."""
     try:
-        done = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", check=False)
-    except OSError as error:
+        done = subprocess.run(command, cwd=ROOT, env=TOOL_ENVIRONMENT, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace",
+                              timeout=TOOL_SECONDS_MAX, check=False)
+    except (OSError, subprocess.TimeoutExpired) as error:
         raise ToolFailed(f"{command[0]} failed to run: {error}") from None
     has_findings = done.returncode == 1 and findings and any(map(findings.match, done.stdout.splitlines())) and "Traceback (" not in done.stderr
     if done.returncode != 0 and not has_findings:
