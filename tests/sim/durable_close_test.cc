@@ -138,6 +138,22 @@ TEST_F(DurableClose, AnExitWaitsOnlyOnceForAllItsFiles) {
   EXPECT_LE((cluster_->simulator().now() - began) / 1s, ClientOptions().request_timeout / 1s + 1);
 }
 
+TEST_F(DurableClose, AnExitWaitsForAllClosesThatTheServersAnswer) {
+  std::vector<SimKernel::FilePtr> files;
+  for (int i = 0; i < 80; ++i)
+    files.push_back(written("/" + std::to_string(i), "data"));
+  kernel(0).begin_exit();
+  for (const SimKernel::FilePtr& file : files) {
+    pause_servers();
+    write(0, file, 0, "more");
+    const auto closed = begin(0, kernel(0).close(file));
+    pass(900ms);
+    resume_servers();
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return closed->has_value(); }, 1min));
+    ASSERT_EQ(0, *closed);
+  }
+}
+
 TEST_F(DurableClose, AKilledProgramDoesNotWaitAndItsDataIsKept) {
   const SimKernel::FilePtr file = written("/f", "data");
   pause_servers();

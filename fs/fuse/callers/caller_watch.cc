@@ -65,8 +65,11 @@ void CallerWatch::note_exits() {
   const TimePoint now = tasks_.clock().now();
   std::erase_if(exits_, [&](const auto& exit) { return now > exit.second.seen + kBetweenCloses; });
   for (const Reply* reply : gate_.doubtful()) {
-    if (reply->may_end() && callers_.is_ending(reply->caller()))
-      exits_.try_emplace(reply->caller(), Exit{.began = reply->started(), .seen = now}).first->second.seen = now;
+    if (!reply->may_end() || !callers_.is_ending(reply->caller())) continue;
+    Exit& exit = exits_.try_emplace(reply->caller(), Exit{.began = reply->started(), .seen = now}).first->second;
+    // If the previous close has ended early, the servers answer. Thousands of such closes may take any time.
+    if (reply->started() - exit.began < reply->exit_wait() / 2) exit.began = reply->started();
+    exit.seen = now;
   }
 }
 
