@@ -171,7 +171,8 @@ Task<Result<bool>> MetaLeases::recover(InodeId inode, TimePoint deadline) {
   }
 }
 
-Task<Result<MetaLeases::Seen>> MetaLeases::written_attributes(SessionId session, InodeId inode, TimePoint deadline) {
+Task<Result<MetaLeases::Seen>> MetaLeases::written_attributes(SessionId session, InodeId inode, TimePoint deadline,
+                                                              bool needs_end) {
   bool recovered = false;
   for (;;) {
     // Not after the recall: the writer would have its lease back by then, and the reader would get none.
@@ -189,6 +190,13 @@ Task<Result<MetaLeases::Seen>> MetaLeases::written_attributes(SessionId session,
     if (all_known && is_behind(*attributes) && !recovered) {
       Result<bool> done = co_await recover(inode, deadline);
       if (!done) co_return done.error();
+      // A program must not take the committed size for the end. But the rest of a file with a lost chunk stays
+      // readable.
+      if (!*done && std::exchange(needs_end, false)) {
+        const Result<void> waited = co_await wait_recovered(inode, deadline);
+        if (waited) continue;
+        if (!waited.failed_with(ErrorCode::kIo)) co_return waited.error();
+      }
       // Return what is known, for this answer only.
       if (!*done) co_return Seen{.attributes = *attributes, .mark = {}};
       recovered = true;

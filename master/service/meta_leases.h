@@ -49,7 +49,8 @@ class MetaLeases {
     Attributes attributes;
     LeaseTable::Mark mark;
   };
-  Task<Result<Seen>> written_attributes(SessionId session, InodeId inode, TimePoint deadline);
+  // `needs_end`: waits for the recovery of a dead writer's chunks, even if their chunkservers are down.
+  Task<Result<Seen>> written_attributes(SessionId session, InodeId inode, TimePoint deadline, bool needs_end = false);
   Lease share(SessionId session, const Seen& seen) {
     return share(session, seen.attributes, seen.mark, sessions_.may_hold(session));
   }

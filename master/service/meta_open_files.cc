@@ -33,7 +33,7 @@ Task<Result<AttributesReply>> MetaOpenFiles::open(OpenRequest request, TimePoint
     const Result<Attributes> stored = co_await leases_.attributes_of(request.inode);
     seen = stored ? Result<MetaLeases::Seen>(MetaLeases::Seen{.attributes = *stored, .mark = {}}) : stored.error();
   } else {
-    seen = co_await leases_.written_attributes(request.session, request.inode, deadline);
+    seen = co_await leases_.written_attributes(request.session, request.inode, deadline, /*needs_end=*/true);
   }
   // After an error, the file still counts as open until the client closes it: the client may have sent the request
   // again, and both share one entry in the list.
