@@ -35,6 +35,7 @@ services:
     depends_on: [master, chunkserver-1, chunkserver-2, chunkserver-3]
     command: cairn mount -f -o mount_timeout=60 master:9400 /mnt/cairn
     privileged: true
+    pid: host  # the kernel names callers by their process ids
     devices: ["/dev/fuse"]
     volumes: ["${CAIRN_MOUNT:-/mnt/cairn}:/mnt/cairn:rshared"]
     stop_grace_period: 300s
