@@ -32,14 +32,17 @@ bool is_in_user_slice(std::string_view cgroups) {
   return cgroups.starts_with(kLine.substr(1)) || cgroups.contains(kLine);
 }
 
-// The scope stops like cairn-mount@.service: before the network and the machine's servers, and with time for its data.
+// The scope stops like cairn-mount@.service: after its users, before the network and the machine's servers, and with
+// time for its data. It survives an OOM kill of one process; before version 253, systemd refuses that property.
 void leave_user_slice() {
   if (::geteuid() != 0 || !runs_in_user_slice() || !shares_pids_with_systemd()) return;
   const std::string command = fmt::format(
-      "busctl call --timeout=5 org.freedesktop.systemd1 /org/freedesktop/systemd1 org.freedesktop.systemd1.Manager "
-      "StartTransientUnit 'ssa(sv)a(sa(sv))' cairn-mount-{0}.scope fail 6 PIDs au 1 {0} Slice s system.slice "
+      "start() {{ busctl call --timeout=5 org.freedesktop.systemd1 /org/freedesktop/systemd1 "
+      "org.freedesktop.systemd1.Manager "
+      "StartTransientUnit 'ssa(sv)a(sa(sv))' cairn-mount-{0}.scope fail \"$@\" PIDs au 1 {0} Slice s system.slice "
       "Description s 'Cairn mount' After as 3 network.target network-online.target cairn-servers.target "
-      "TimeoutStopUSec t 330000000 CollectMode s inactive-or-failed 0 >/dev/null",
+      "Before as 2 remote-fs.target systemd-user-sessions.service TimeoutStopUSec t 330000000 "
+      "CollectMode s inactive-or-failed 0 >/dev/null; }}; start 8 OOMPolicy s continue 2>/dev/null || start 7",
       ::getpid());
   // NOLINTNEXTLINE(bugprone-command-processor,cert-env33-c,concurrency-mt-unsafe): a fixed command, before any thread
   if (std::system(command.c_str()) != 0) return;
