@@ -1,6 +1,7 @@
 #include "fs/mount/gate/gate_files.h"
 
 #include <array>
+#include <poll.h>
 #include <sys/socket.h>
 #include <tuple>
 #include <unistd.h>
@@ -27,6 +28,11 @@ GateFiles::Contents GateFiles::contents() const {
   std::vector<OwnedFile> files = peek_files(envelope);
   files.resize(2);
   return {.device = std::move(files[0]), .abort = std::move(files[1])};
+}
+
+bool GateFiles::is_awaited() const {
+  pollfd state{.fd = connection, .events = POLLIN, .revents = 0};
+  return ::poll(&state, 1, 0) == 1 && state.revents == POLLIN;
 }
 
 void GateFiles::abort() const {

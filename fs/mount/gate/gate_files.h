@@ -30,6 +30,8 @@ struct GateFiles {
   Contents contents() const;
 
   explicit operator bool() const { return connection >= 0 && envelope >= 0; }
+  // Whether a request of the kernel is unread.
+  bool is_awaited() const;
   // Ends the connection, so that nothing waits for the gate any more.
   void abort() const;
   void close();

@@ -23,6 +23,7 @@ namespace {
 
 constexpr int kTendEveryMs = 1000;
 constexpr size_t kConnectionsMax = 4096;
+constexpr Duration kSyncWaitMax = std::chrono::seconds(60);  // any `sync` of the machine waits for a gate
 
 class Holder {
  public:
@@ -171,6 +172,10 @@ class Holder {
       return true;
     }
     if (mount.watchdog < 0 && mount.claimant >= 0) hand_over(mountpoint, mount, std::exchange(mount.claimant, -1));
+    if (mount.watchdog < 0 && boot_time_now() > mount.left + kSyncWaitMax && mount.files.gate.is_awaited()) {
+      log_warning("hold.gate_aborted", "mountpoint={}", quoted(mountpoint));
+      mount.files.gate.abort();
+    }
     if (mount.watchdog < 0 && options_.standby) mount.standby.start();
     const bool can_do_without = mount.ready && !mount.adopted && mount.claimant < 0;
     if (stop_by_ && can_do_without && !std::exchange(mount.stopping, true)) send_message(mount.watchdog, "stopping");
