@@ -89,7 +89,11 @@ CallerState CallerInfo::state(int thread) const {
   if (thread <= 0) return CallerState::kAskedToStop;
   std::string status = status_of(thread);
   if (status.empty()) return is_gone(thread) ? CallerState::kKilled : CallerState::kAskedToStop;
-  return caller_state_of(status);
+  const CallerState state = caller_state_of(status);
+  // systemd does this before a suspend. The kernel cannot freeze a thread that waits for FUSE.
+  const bool is_to_freeze =
+      state == CallerState::kWaits && about_(0, "root/sys/fs/cgroup/user.slice/cgroup.freeze") == "1\n";
+  return is_to_freeze ? CallerState::kAskedToStop : state;
 }
 
 bool CallerInfo::is_ending(int thread) const {

@@ -17,7 +17,7 @@ namespace cairn {
 
 enum class CallerState {
   kWaits,        // no signal, or one that it handles and survives (timers, children, ...)
-  kAskedToStop,  // a pending SIGINT, SIGTERM, SIGQUIT or SIGHUP that it handles, or that dumps core
+  kAskedToStop,  // a pending SIGINT, SIGTERM, SIGQUIT or SIGHUP that it handles, or that dumps core; or a suspend
   kKilled,       // it exits as soon as it has an answer, without seeing it; or it has exited
 };
 

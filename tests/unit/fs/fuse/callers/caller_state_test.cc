@@ -77,6 +77,16 @@ TEST(CallerState, OneThatProcDoesNotShowIsNotTakenForEnded) {
   EXPECT_EQ(hidden.state(0x3FFFFFFF), CallerState::kKilled);
 }
 
+TEST(CallerState, ASuspendAsksToStop) {
+  std::string freezes = "0\n";
+  const CallerInfo callers([&freezes](int, std::string_view file) {
+    return file.ends_with("cgroup.freeze") ? freezes : status(kNone, kNone);
+  });
+  EXPECT_EQ(callers.state(7), CallerState::kWaits);
+  freezes = "1\n";
+  EXPECT_EQ(callers.state(7), CallerState::kAskedToStop);
+}
+
 TEST(CallerState, FilesSeeTheFilesystemIds) {
   std::optional<CallerInfo::Identity> who =
       identity_in("Name:\ta\nUid:\t1\t2\t3\t4000000000\nGid:\t5\t6\t7\t8\nGroups:\t24 9 \nNStgid:\t5\n");
