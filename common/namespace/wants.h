@@ -76,6 +76,11 @@ inline std::vector<Want> wants_of(const OpenChunkRequest& request) {
 inline std::vector<Want> wants_of(const DecodeChunkRequest& request) {
   return {{.inode = request.inode, .need = Need::kWrite}};
 }
+// The file of a need may exist only in the session's journal. Every mount reports to a new leader that it has no space.
+inline std::vector<Want> wants_of(const AskSpaceRequest& request) {
+  if (request.taken_bytes == 0 && request.shares.empty() && !request.need) return {};
+  return {{.inode = {}, .need = Need::kWrite}};
+}
 // These requests are about chunks that the session can already write.
 inline std::vector<Want> wants_of(const ReplicaFailedRequest&) {
   return {{.inode = {}, .need = Need::kWrite}};

@@ -214,6 +214,7 @@ struct OpenChunkReply {
   limit @1 :UInt32 = 0xffffffff;  # as in ChunkLocation
   length @2 :UInt64;              # end of the last byte in the chunk
   sequence @3 :UInt64;            # of the last write that all replicas have; the next write is one more; 0: none
+  lacksSpace @4 :Bool;            # only for ReplicaFailedRequest.keepsData: nothing has changed, and there is no grant
 }
 
 struct DecodeChunkRequest {
@@ -241,6 +242,45 @@ struct ReplicaFailedRequest {
   reason @4 :Text;                # for the master's log
   syncedSequence @5 :UInt64;      # the writer cannot send the writes up to this one again; 0: none, or unknown
   error @6 :UInt16;               # ErrorCode of the last failure; 0 from mounts before 0.5.0
+  keepsData @7 :Bool;             # if no server has space, the writer asks again later. False: it gives its writes up
+}
+
+struct SpaceShare {
+  # Free space that the leader has promised to one session, for files with this goal and minCopies.
+
+  goal @0 :UInt8 $as("Goal");
+  minCopies @1 :UInt8;
+  leftBytes @2 :UInt64;           # not used yet
+  wantedBytes @3 :UInt64;         # the size that the share should have
+}
+
+struct SpaceNeed {
+  # One call that its share does not cover.
+
+  goal @0 :UInt8 $as("Goal");
+  minCopies @1 :UInt8;
+  bytes @2 :UInt64;               # that it may take on one chunkserver
+  inode @3 :UInt64 $as("InodeId");
+  offset @4 :UInt64;              # of its range in the file
+  length @5 :UInt64;
+  reserves @6 :Bool;              # it is fallocate, and not a write
+}
+
+struct AskSpaceRequest {
+  # Reports all promised space that the session still has, and asks for more (docs/decisions/073-shares.md). A session
+  # has one such request at a time. Errors concern `need`, and leave the shares as they are: kNoSpace, or
+  # kTooFewReplicas if the session should ask again.
+
+  session @0 :UInt64 $as("SessionId");
+  takenBytes @1 :UInt64;          # by calls whose data is not durable, or whose reservations are not committed
+  takenGoal @2 :UInt8 $as("Goal");  # the highest one of these
+  shares @3 :List(SpaceShare);
+  need @4 :SpaceNeed $optional;
+}
+
+struct AskSpaceReply {
+  shareBytes @0 :List(UInt64);    # replaces each `leftBytes`, as of the time of the request
+  neededBytes @1 :UInt64;         # promised to the call in `need`; includes the copies of a cold chunk
 }
 
 struct RenewGrantRequest {

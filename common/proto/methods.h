@@ -64,6 +64,7 @@ CAIRN_METHOD(36, "snapshot_changes", SnapshotChangesRequest, SnapshotChangesRepl
 CAIRN_METHOD(37, "mirror_info", MirrorInfoRequest, MirrorInfoReply, kClients)
 CAIRN_METHOD(38, "change_lists", ChangeListsRequest, ChangeListsReply, kClients)
 CAIRN_METHOD(39, "read_changes", ReadChangesRequest, ReadChangesReply, kClients)
+CAIRN_METHOD(40, "ask_space", AskSpaceRequest, AskSpaceReply, kClients)
 // any program to chunkserver; a capability determines what it may do with which chunk
 CAIRN_METHOD(100, "chunk_write", ChunkWriteRequest, ChunkWriteReply, kAnybody)
 CAIRN_METHOD(101, "chunk_sync", ChunkSyncRequest, ChunkSyncReply, kAnybody)

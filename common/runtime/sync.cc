@@ -72,6 +72,11 @@ Task<Result<Semaphore::Permit>> Semaphore::acquire_until(uint64_t units, Clock& 
   co_return waiter.take();
 }
 
+void Semaphore::fail_waiters(const Error& error) {
+  for (Waiter* waiter : waiters_)
+    waiter->promise.set(error);
+}
+
 bool Semaphore::try_acquire(uint64_t units, Permit& out) {
   units = std::min(units, total_);
   if (!waiters_.empty() || free_ < units) return false;

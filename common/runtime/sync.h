@@ -31,6 +31,8 @@ class Semaphore {
   // kTimeout if they are not free at the deadline. A waiter goes before those whose `since` is later.
   Task<Result<Permit>> acquire_until(uint64_t units, Clock& clock, TimePoint deadline, TimePoint since = kNever);
   bool try_acquire(uint64_t units, Permit& out);
+  // Ends all waits with this error. Only for a semaphore whose waiters all use acquire_until().
+  void fail_waiters(const Error& error);
   uint64_t free() const { return free_; }
   uint64_t waiting() const { return waiters_.size(); }
 

@@ -52,6 +52,7 @@ cairn_library(client
     master/master_clock.cc
     master/master_link.cc
     master/past_recalls.cc
+    master/space_shares.cc
     ops/allocate.cc
     ops/clone.cc
     ops/command.cc
@@ -98,8 +99,10 @@ cairn_library(client
     write/sender.cc
     write/servers_wait.cc
     write/unsent_writes.cc
+    write/unsynced_view.cc
     write/write_back.cc
     write/write_brake.cc
+    write/write_space.cc
     write/write_threads.cc
     write/written_chunks.cc
   DEPS cairn::busy cairn::coding cairn::namespace_rules cairn::locks cairn::rpc cairn::proto cairn::runtime cairn::base)

@@ -39,6 +39,8 @@ Client::Client(World& world_in, ClientOptions options_in)
       replicas(world, master, servers, options.reads_near),
       disk_cache(world, options.disk_cache),
       grants(world, master, servers),
+      shares(world, master,
+             [this] { return options.write_buffer_bytes - std::min(write_memory.free(), kept_memory.free()); }),
       access_times(world, master, inodes, options),
       write_memory(world.executor(), options.write_buffer_bytes),
       kept_memory(world.executor(), options.write_buffer_bytes),
@@ -79,6 +81,7 @@ WriterShared Client::writer_dependencies() {
           .master = master,
           .servers = servers,
           .grants = grants,
+          .shares = shares,
           .leases = leases,
           .journal = journal,
           .memory = write_memory,
@@ -367,6 +370,8 @@ Task<void> Client::tidy_up() {
     entries_max.set(static_cast<double>(options.cache_entries));
     Result<void> slept = co_await tasks.sleep_for(kTidyPeriod);
     if (!slept) co_return;
+    shares.tend();
+    watch_files_without_space();
     idle_leases.lower_quiet();
     co_await files.drop_idle();
     files.drop_removed_in_kernel();
@@ -374,6 +379,19 @@ Task<void> Client::tidy_up() {
     lost_files.expire();
     memory.trim();
   }
+}
+
+// If only these files have memory, no write gets any. The waiting ones must end: the kernel has locked their files, so
+// no program could remove or truncate them.
+void Client::watch_files_without_space() {
+  if (write_memory.waiting() + kept_memory.waiting() == 0) return;
+  const std::vector<Inode*> written = files.written();
+  const auto lacks_space = [](const Inode* inode) { return inode->writer()->lacks_space(); };
+  const auto frees_memory = [&](const Inode* inode) { return inode->writer()->uncommitted() && !lacks_space(inode); };
+  if (std::ranges::none_of(written, lacks_space) || std::ranges::any_of(written, frees_memory)) return;
+  const Error full(ErrorCode::kNoSpace, "the chunkservers have no space for earlier writes");
+  write_memory.fail_waiters(full);
+  kept_memory.fail_waiters(full);
 }
 
 Task<void> Client::tell_access_times() {
@@ -389,7 +407,11 @@ Task<void> Client::tell_access_times() {
 // ---------------------------------------------------------------- shutdown
 
 FileSystem::Backlog Client::backlog() const {
-  if (takeover.waits_for_kernel()) return Backlog::unknown();
+  if (takeover.waits_for_kernel()) {
+    Backlog unknown = Backlog::unknown();
+    unknown.losses = losses_;
+    return unknown;
+  }
   Backlog backlog{.size = journal.size(), .has_mappings = handles.has_mappable(), .losses = losses_};
   for (const Unsynced& file : unsynced())
     backlog.size += 1 + file.bytes;
@@ -426,6 +448,7 @@ Task<Result<void>> Client::close(TimePoint deadline) {
   co_await grants.stop();
   leases.stop_asking();
   co_await master.close(deadline);
+  co_await shares.stop();
   co_await journal.stop();
   co_await orders.stop();
   co_await locks.stop();

@@ -18,7 +18,6 @@
 #include "fs/client/data/server_pool.h"
 #include "fs/client/file_locks.h"
 #include "fs/client/file_system.h"
-#include "fs/client/free_space.h"
 #include "fs/client/handles.h"
 #include "fs/client/idle_leases.h"
 #include "fs/client/inodes.h"
@@ -29,6 +28,7 @@
 #include "fs/client/master/journal.h"
 #include "fs/client/master/lease_keeper.h"
 #include "fs/client/master/master_link.h"
+#include "fs/client/master/space_shares.h"
 #include "fs/client/names.h"
 #include "fs/client/ops/ops.h"
 #include "fs/client/recall.h"
@@ -252,7 +252,7 @@ class Client final : public FileSystem {
   DiskCache disk_cache;
   RangeCache ranges;
   GrantPool grants;
-  FreeSpace free_space;
+  SpaceShares shares;
   AccessTimes access_times;
   Semaphore write_memory;  // bytes that are not yet durable, over all files
   Semaphore kept_memory;   // bytes that no commit has reported yet (KeptWrites)
@@ -300,6 +300,7 @@ class Client final : public FileSystem {
   // The masters have refused a change that this mount had already answered.
   void change_refused(const MetaOp& op, const std::vector<InodeId>& touched);
   Task<void> tidy_up();            // twice per second: frees unused leases, writers and inodes
+  void watch_files_without_space();
   Task<void> tell_access_times();  // in the background, in batches
   Task<void> learn_size();         // the first `df` may come during an outage
   void note_loss(const Error& error);

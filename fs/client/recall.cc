@@ -113,7 +113,8 @@ bool RecallHandler::needs_time(uint64_t sent_bytes, bool queued) {
   return std::ranges::any_of(parts_.inodes.working(), [&](const Inode* inode) {
     // The kernel keeps a page locked during its READ, so the recall cannot drop that page.
     const bool is_reading = inode->reader() && inode->reader()->waits_for_servers();
-    return (is_reading || (is_sending && has_unwritten(*inode))) && parts_.leases.recalling(*inode);
+    const bool lacks_space = inode->writer() && inode->writer()->lacks_space();
+    return (is_reading || lacks_space || (is_sending && has_unwritten(*inode))) && parts_.leases.recalling(*inode);
   });
 }
 

@@ -49,8 +49,8 @@ class RecallHandler {
   // LeaseKeeper::Forget. Runs before the lease is returned.
   Task<void> forget_lease(InodeId inode);
   // Whether a recall waits for written data, and the chunkservers have taken much data since the last call. Or it waits
-  // for a read whose chunkservers are away. `sent_bytes`: all that they have taken from this mount. `queued`: instead,
-  // its data waits for a busy one.
+  // for free space, or for a read whose chunkservers are away. `sent_bytes`: all that they have taken from this mount.
+  // `queued`: instead, its data waits for a busy one.
   bool needs_time(uint64_t sent_bytes, bool queued);
 
  private:

@@ -43,7 +43,9 @@ cairn_library(master_chunks
     servers/server_care.cc
     servers/server_connections.cc
     servers/server_table.cc
+    space/promised_space.cc
     space/shared_filesystems.cc
+    space/space_sharing.cc
     survival/survival_watch.cc
     writing/decodings.cc
     writing/failed_replicas.cc

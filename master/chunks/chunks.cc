@@ -27,6 +27,7 @@
 #include "master/chunks/servers/server_care.h"
 #include "master/chunks/space/fill_forecast.h"
 #include "master/chunks/space/new_chunks.h"
+#include "master/chunks/space/space_sharing.h"
 #include "master/chunks/survival/survival_watch.h"
 #include "master/chunks/writing/decodings.h"
 #include "master/chunks/writing/failed_replicas.h"
@@ -85,6 +86,7 @@ struct Chunks::Parts {
         down(room),
         survival(room, down, repair),
         overview(room, down, survival, repair, balancer, restored, refused, forecast, backups, new_chunks),
+        sharing(room, new_chunks, overview),
         tasks(room.make_tasks()) {}
   // Retries what failed while a chunkserver was missing.
   void server_came();
@@ -126,6 +128,7 @@ struct Chunks::Parts {
   SurvivalWatch survival;
   FillForecast forecast;
   Overview overview;
+  SpaceSharing sharing;
   WriteFence fence;
   NewestOpen::Table opens;
   TimePoint led_since{};
@@ -166,6 +169,7 @@ void Chunks::start() {
   parts.down.start();
   parts.survival.start();
   parts.backups.start();
+  parts.sharing.start();
   parts.tasks.spawn(begin_sequences(&room, &parts.tasks));
   parts.tasks.spawn(parts.tell_sums());
 }
@@ -224,6 +228,12 @@ Task<std::pair<uint64_t, uint64_t>> Chunks::space(Goal goal, uint8_t min_copies)
   while (room.now() < until && std::ranges::any_of(room.servers.ids(), is_silent) && lacks_servers())
     (void)co_await room.work.wait_until(room.clock(), room.now() + kSilencePause);
   co_return overview().space(goal, min_copies);
+}
+
+Task<Result<AskSpaceReply>> Chunks::ask_space(AskSpaceRequest request, uint64_t trash_bytes) {
+  co_await wait_for_servers();
+  Result<AskSpaceReply> reply = co_await parts_->sharing.ask(std::move(request), trash_bytes);
+  co_return reply;
 }
 
 Task<Result<void>> Chunks::place(SessionId session, GrantChunksOp& op) {

@@ -39,9 +39,11 @@ class Chunks {
   // Waits until the chunkservers in the records have registered with this new leader, but at most 1 s after its
   // election. Call it before deciding anything without them.
   Task<void> wait_for_servers();
-  // Overview::space() for `df` and fallocate. That counts only live servers, and programs give up after ENOSPC. So if
+  // Overview::space() for `df`. That counts only live servers, and programs give up if it shows too little. So if
   // fewer than `min_copies` of them have space, this waits for the silent ones, for as long as a restart may take.
   Task<std::pair<uint64_t, uint64_t>> space(Goal goal, uint8_t min_copies);
+  // See SpaceSharing.
+  Task<Result<AskSpaceReply>> ask_space(AskSpaceRequest request, uint64_t trash_bytes);
   // Chooses servers for up to `op.placements.size()` chunks, and fills in goal and min_copies if they are 0. If the
   // servers are full and space is being freed, waits up to 3 s, and then fails with room_is_being_freed()
   // (room_hint.h). kNoSpace if no space is being freed; kTooFewReplicas if fewer than min_copies servers are alive.

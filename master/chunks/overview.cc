@@ -230,7 +230,9 @@ void Overview::add_obstacles_to_writing(std::vector<Warning>& out) const {
   }
   const uint8_t min_copies = needed_for_writing();
   const ClusterView view = room_.servers.view();
-  const Writability found = can_write(view, whole_chunk(min_copies));
+  ChooseRequest need = whole_chunk(min_copies);
+  need.room_bytes = kMarginBytes + kLeastRoomBytes;  // writers stop just above the margin
+  const Writability found = can_write(view, need);
   if (!found) out.push_back(why_unwritable(found, alive, min_copies));
   // An administrator who drains a server, announces its maintenance or raises min_copies has chosen to do without it.
   if (found && found.with_room == std::min(min_copies, cluster.default_min_copies)) {
@@ -297,7 +299,7 @@ std::pair<uint64_t, uint64_t> Overview::space_of_all() const {
   const ClusterView view = room_.servers.view();
   for (const ServerView& server : view.servers()) {
     sizes.push_back({&server.domain, server.total_bytes});
-    rooms.push_back({&server.domain, server.free_bytes});
+    rooms.push_back({&server.domain, above_margin(server.free_bytes)});
   }
   const Goal goal = room_.core.machine().cluster().default_goal;
   const uint8_t least = needed_for_writing();
@@ -308,8 +310,14 @@ std::pair<uint64_t, uint64_t> Overview::space(Goal goal, uint8_t min_copies) con
   const CounterRecord counters = room_.core.machine().counters();
   Space& known = spaces_[{goal.byte(), min_copies}];
   if (counters.servers < kServersToKeepSpace || room_.now() >= known.until) known = compute_space(goal, min_copies);
-  // Space that files have reserved and not written is not free for others.
-  return {known.total, known.free - std::min(known.free, counters.reserved_bytes)};
+  return {known.total, known.free - std::min(known.free, reserved_bytes(goal))};
+}
+
+// The records do not sum the goals of reservations, so these count with the default goal.
+uint64_t Overview::reserved_bytes(Goal goal) const {
+  const uint64_t bytes = room_.core.machine().counters().reserved_bytes;
+  return bytes == 0 ? 0
+                    : std::max(bytes, goal.data_bytes(room_.core.machine().cluster().default_goal.stored_bytes(bytes)));
 }
 
 Overview::Space Overview::compute_space(Goal goal, uint8_t min_copies) const {
@@ -325,7 +333,7 @@ Overview::Space Overview::compute_space(Goal goal, uint8_t min_copies) const {
     if (!server.is_alive() || (by_label && !server.has_label(label))) continue;
     servers.push_back(&server);
     total.push_back({&server.domain, server.total_bytes});
-    room.push_back({&server.domain, std::ranges::binary_search(takers, &server) ? server.free_bytes : 0});
+    room.push_back({&server.domain, std::ranges::binary_search(takers, &server) ? above_margin(server.free_bytes) : 0});
   }
   const uint32_t there = std::min<uint32_t>(least, static_cast<uint32_t>(total.size()));
   const uint64_t free =

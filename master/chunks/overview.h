@@ -58,7 +58,9 @@ class Overview {
   // The capacity for files of this goal (total), and how much of it can still be written (free). With a label: on the
   // servers that have it, and once they are full on all. The total grows by what cold goals save.
   std::pair<uint64_t, uint64_t> space(Goal goal, uint8_t min_copies) const;
-  // Likewise for the default goal, as if all servers were up and took chunks.
+  // What files have reserved and not written, as an amount of data with this goal. It is not free for others.
+  uint64_t reserved_bytes(Goal goal) const;
+  // Like space() for the default goal, as if all servers were up and took chunks.
   std::pair<uint64_t, uint64_t> space_of_all() const;
   // The time until the cluster is full, if files keep growing as they do now. Nullopt if that is not soon.
   std::optional<Duration> full_in() const { return forecast_.full_in(); }

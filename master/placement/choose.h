@@ -2,6 +2,7 @@
 // seed give the same answer.
 #pragma once
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 #include <span>
@@ -35,6 +36,13 @@ inline ChooseRequest whole_chunk(uint32_t min_copies) {
 }
 inline ChooseRequest short_chunk(uint32_t min_copies) {
   return {.count = std::max(min_copies, 1U), .count_min = std::max(min_copies, 1U), .room_bytes = kLeastRoomBytes};
+}
+
+// The last free space of each server is never promised, and `df` leaves it out. Accepted data needs it if its chunk
+// must move to another server (docs/decisions/073-shares.md).
+inline constexpr uint64_t kMarginBytes = kChunkSizeBytes;
+inline uint64_t above_margin(uint64_t free_bytes, uint64_t margin_bytes = kMarginBytes) {
+  return free_bytes - std::min(free_bytes, margin_bytes);
 }
 
 enum class Writable : uint8_t {

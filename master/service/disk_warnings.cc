@@ -10,6 +10,7 @@
 #include "common/base/units.h"
 #include "common/proto/disk_state.h"
 #include "common/proto/warnings.h"
+#include "master/placement/choose.h"
 
 namespace cairn {
 
@@ -130,7 +131,7 @@ std::vector<Warning> disk_warnings(const std::vector<ServerStatus>& servers) {
     const bool has_disks = space.total_bytes > 0;
     if (!server.alive || (!has_disks && space.stores_failed == 0 && space.disks.empty())) continue;  // no report yet
     ++alive;
-    if (space.free_bytes < kChunkSizeBytes) {
+    if (above_margin(space.free_bytes) < kLeastRoomBytes) {
       if (has_disks) full.push_back(&server);
     } else if (space.free_bytes < space.total_bytes / 10) {
       nearly.push_back(&server);

@@ -117,6 +117,11 @@ void MetaService::add_handlers(MethodTable& methods) {
   add(methods, &MetaService::release_write_lease);
   add(methods, &MetaService::open_chunk);
   add<DecodeChunkRequest>(methods, [this](auto request, auto) { return chunks_.decode(request); });
+  add<AskSpaceRequest>(methods, [this](auto request, auto) {
+    const uint64_t trash_bytes =
+        request.need && request.need->reserves ? trees_.purgeable_bytes(request.need->goal) : 0;
+    return chunks_.ask_space(std::move(request), trash_bytes);
+  });
   add<ReplicaFailedRequest>(methods, [this](auto request, auto) { return chunks_.replica_failed(std::move(request)); });
   add<RenewGrantRequest>(methods,
                          [this](auto request, auto) { return chunks_.renew_grant(request.session, request.chunk); });

@@ -1,4 +1,4 @@
-// MetaService: requests of clients (methods 1 to 39), and metadata repairs. Checks the session and the client's rights,
+// MetaService: requests of clients (methods 1 to 40), and metadata repairs. Checks the session and the client's rights,
 // reads the state, and adds leases to the answers.
 //
 // Loop thread only. Lives for one term.

@@ -267,7 +267,7 @@ void Trees::refused(const Error& error) {
 
 // ---------------------------------------------------------------- reports
 
-Task<Result<StatFsReply>> Trees::adjust_space(StatFsRequest request, Goal goal, StatFsReply space) {
+uint64_t Trees::purgeable_bytes(Goal goal) const {
   const CounterRecord counters = core_.machine().counters();
   const TreeCounters& trees = counters.trees;
   // The trash counts all its files with their copies, but coded ones take half of that.
@@ -282,9 +282,13 @@ Task<Result<StatFsReply>> Trees::adjust_space(StatFsRequest request, Goal goal, 
     const Goal usual = core_.machine().cluster().default_goal.at_least(goal);
     stored -= std::min(stored, usual.stored_bytes(bytes_saved_by_sharing(counters, core_.machine().census())));
   }
-  const uint64_t trash_bytes = goal.data_bytes(stored - std::min(saved, stored / 2));
+  return goal.data_bytes(stored - std::min(saved, stored / 2));
+}
+
+Task<Result<StatFsReply>> Trees::adjust_space(StatFsRequest request, Goal goal, StatFsReply space) {
+  const uint64_t trash_bytes = purgeable_bytes(goal);
   if (trash_bytes > 0) space.free_bytes = std::min(space.total_bytes, space.free_bytes + trash_bytes);
-  if (trees.limited_trees == 0) co_return space;
+  if (core_.machine().counters().trees.limited_trees == 0) co_return space;
   auto ask = [request, space](Machine& machine, ReadMode mode) {
     return machine.read(mode, [&](const RecordReader& records) { return limit_space(records, request, space); });
   };

@@ -51,6 +51,8 @@ class Trees {
 
   // Adds the trash to the free space, and applies the limits of trees.
   Task<Result<StatFsReply>> adjust_space(StatFsRequest request, Goal goal, StatFsReply space);
+  // The data with this goal for which purging the trash would make room.
+  uint64_t purgeable_bytes(Goal goal) const;
   Task<std::vector<Warning>> warnings();
 
  private:

@@ -68,7 +68,6 @@ cairn_test(sim_test
     fast_network_test.cc
     freed_space_test.cc
     full_cluster_test.cc
-    given_up_test.cc
     hard_mount_test.cc
     host_names_test.cc
     hung_disk_test.cc
@@ -126,6 +125,7 @@ cairn_test(sim_test
     upkeep_test.cc
     volumes_test.cc
     waiting_writers_test.cc
+    without_space_test.cc
     ../support/kernel_rules/fixture.cc
   DEPS cairn::sim_cluster cairn::sim_kernel cairn::random_workload
   LABELS sim)
@@ -139,8 +139,10 @@ add_subdirectory(recovery)
 add_subdirectory(rules)
 add_subdirectory(silence)
 add_subdirectory(survival)
+cairn_library(fill_sim SOURCES fill_run.cc DEPS cairn::random_workload)
+cairn_cold_library(fill_sim)
 cairn_test_program(cairn_sim SOURCES sim_main.cc
-  DEPS cairn::mirror_sim cairn::random_workload cairn::recovery_sim cairn::rules_sim cairn::silence_sim
+  DEPS cairn::fill_sim cairn::mirror_sim cairn::random_workload cairn::recovery_sim cairn::rules_sim cairn::silence_sim
        cairn::survival_sim cairn::allocator CLI11::CLI11)
 cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 60 LONG 240 ARGS --masters 1)
 # With copies between files.
@@ -294,6 +296,8 @@ cairn_seeds_test(sim_removed_source_seed PROGRAM cairn_sim SEED 500023 COUNT 1 A
 cairn_seeds_test(sim_unanswered_open_seed PROGRAM cairn_sim SEED 500121 COUNT 1 ARGS --kernel --restarts)
 # They fall silent, and keep their sessions.
 cairn_seeds_test(sim_silence_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --silence)
+# Programs fill a small cluster.
+cairn_seeds_test(sim_fill_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 200 ARGS --fill)
 # Hard mounts, with long outages of all masters or all chunkservers.
 cairn_seeds_test(sim_hard_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 100 ARGS --kernel --hard)
 # Pages that a recall writes back wait for more than a minute for chunkservers.

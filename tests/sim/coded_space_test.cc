@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "common/proto/warnings.h"
+#include "master/placement/choose.h"
 #include "master/trees/tree_warnings.h"
 #include "tests/sim/coded_fixture.h"
 
@@ -40,9 +41,11 @@ class CodedSpace : public CodedTest {
     start(options);
     make("f", kFileBytes);
   }
+  // `free_bytes`: above the margin.
   void fill_disk(size_t server, uint64_t free_bytes) {
     MemoryDisk& disk = cluster().server(server).memory_disk();
-    disk.set_capacity(disk.space("/").value().total_bytes - store(server).space().free_bytes + free_bytes);
+    disk.set_capacity(disk.space("/").value().total_bytes - store(server).space().free_bytes + kMarginBytes +
+                      free_bytes);
   }
   // By default, leaves enough space for a new file, but not for a copy of "f".
   void fill_disks(uint64_t free_bytes = 5 * kMiB) {
@@ -131,14 +134,14 @@ TEST_F(CodedSpace, AWriterWaitsUntilTheTrashIsPurged) {
   expect_intact();
 }
 
-TEST_F(CodedSpace, CloseReportsThatThereIsNoSpaceForTheCopies) {
+TEST_F(CodedSpace, AWriteTakesTheSpaceOfItsChunksCopies) {
   ASSERT_NO_FATAL_FAILURE(code_all());
   make("hot", 100);
   fill_disks();
   const auto append_to = [&](const char* name) {
     return on_mount<void>([&](FS& fs) { return append_and_close(fs, files_.at(name).inode); });
   };
-  ASSERT_TRUE(append_to("hot"));  // the mount learns the free space
+  ASSERT_TRUE(append_to("hot"));  // the mount has a share now
   pass(100ms);
   EXPECT_TRUE(append_to("f").failed_with(ErrorCode::kNoSpace));
 }

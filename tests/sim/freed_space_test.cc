@@ -59,7 +59,7 @@ TEST_F(FullCluster, AWriterStopsWaitingWhenTheFreedSpaceIsTooLittle) {
   for (int i = 0; i < 20; ++i)
     ASSERT_EQ(try_to_write(cluster, "f" + std::to_string(i), 1000), ErrorCode{});
   for (size_t i = 0; i < 3; ++i)
-    leave(cluster, i, 0);
+    leave(cluster, i, kMarginBytes);
   cluster.simulator().run_for(5s);
   ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [](FS& fs) { return fs.unlink(kRootInode, "f0"); })), ErrorCode{});
   const TimePoint began = cluster.simulator().now();
@@ -87,7 +87,8 @@ TEST_F(FullCluster, AWriterWaitsForFilesThatWereRemovedBeforeTheMasterRestarted)
   ASSERT_EQ(try_to_write(cluster, "old", 8 * kMiB), ErrorCode{});
   cluster.simulator().run_for(301s);  // the mount's grants expire
   for (size_t i = 0; i < 3; ++i)
-    cluster.server(i).memory_disk().set_capacity(kGiB - cluster.chunk_server(i)->store().space().free_bytes);
+    cluster.server(i).memory_disk().set_capacity(kGiB + kMarginBytes -
+                                                 cluster.chunk_server(i)->store().space().free_bytes);
   cluster.simulator().run_for(20s);
   ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [](FS& fs) { return fs.unlink(kRootInode, "old"); })), ErrorCode{});
   cluster.stop_master(0);  // it writes a checkpoint, so the removal is not applied again
@@ -110,7 +111,7 @@ TEST_F(FullCluster, AWriterWaitsForDisksThatFreeSpaceSlowly) {
   ASSERT_EQ(try_to_write(cluster, "old", 12 * kMiB), ErrorCode{});
   cluster.simulator().run_for(5s);
   for (size_t i = 0; i < 3; ++i) {
-    leave(cluster, i, 0);
+    leave(cluster, i, kMarginBytes);
     cluster.server(i).memory_disk().set_speed({.operation = 100ms});
   }
   cluster.simulator().run_for(5s);
@@ -120,7 +121,6 @@ TEST_F(FullCluster, AWriterWaitsForDisksThatFreeSpaceSlowly) {
   EXPECT_GT((cluster.simulator().now() - began) / 1s, 12) << "the disks were not slow";
 }
 
-// Each time a server refuses the chunk again, the masters avoid it for twice as long.
 TEST_F(FullCluster, AWriterUsesFreedSpaceAlsoAfterSeveralRefusals) {
   std::optional<Result<void>> written;
   SimClusterOptions options = small_disks(3, 2 * kGiB);
@@ -136,7 +136,7 @@ TEST_F(FullCluster, AWriterUsesFreedSpaceAlsoAfterSeveralRefusals) {
   };
   for (int i = 0; i < kSmallFiles; ++i) {
     for (size_t server = 0; server < 3; ++server)
-      leave(cluster, server, 4 * kMiB);                       // in all rounds together, too little for the file
+      leave(cluster, server, kMarginBytes + 2 * kMiB);        // in all rounds together, too little for the file
     ASSERT_EQ(remove("f" + std::to_string(i)), ErrorCode{});  // so that the writer keeps waiting
     if (i == 3) cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_report(fs, 63 * kMiB, &written); }, 1ms);
     cluster.simulator().run_for(1s);

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "common/base/units.h"
+#include "master/placement/choose.h"
 #include "tests/sim/repair_fixture.h"
 #include "tests/support/random_text.h"
 

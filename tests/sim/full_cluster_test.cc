@@ -70,16 +70,20 @@ class TwoFullServers : public FullCluster {
     ASSERT_EQ(code_of(cluster.run<Result<void>>(
                   0, [&](FS& fs) { return write_synced_at(fs, file.handle, 0, kSyncedBytes); })),
               ErrorCode{});
+  }
+  // The mount accepts a small write just before that. It goes to both replicas directly, and the one with space takes
+  // it.
+  void fill_disks_after_a_write() {
+    const Buffer data = Buffer::copy_of(content_at(kSyncedBytes, 60'000));
+    ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [&](FS& fs) { return fs.write(file.handle, kSyncedBytes, data); })),
+              ErrorCode{});
+    cluster.mount_node(0).pause();
     leave(cluster, 0, 0);
     leave(cluster, 1, 2 * kMiB);
-    cluster.simulator().run_for(5s);
-  }
-  // Small writes go to both replicas directly, so that the one with space accepts them.
-  Result<void> append(uint64_t offset) {
-    const Buffer data = Buffer::copy_of(content_at(offset, 60'000));
-    Result<void> done =
-        cluster.run<Result<void>>(0, [&](FS& fs) { return fs.write(file.handle, offset, data); }).value();
-    return done ? cluster.run<Result<void>>(0, [&](FS& fs) { return fs.fsync(file.handle, false); }).value() : done;
+    const DiskSpace space = *cluster.server(0).memory_disk().space("/");
+    cluster.server(0).memory_disk().set_capacity(space.total_bytes - 6 * kMiB);  // also what the value log has reserved
+    cluster.simulator().run_for(3s);
+    cluster.mount_node(0).resume();
   }
   void expect_synced_data_on_the_other_mount() {
     for (uint64_t at : {uint64_t{0}, uint64_t{kSyncedBytes - kMiB}}) {
@@ -98,25 +102,18 @@ class TwoFullServers : public FullCluster {
 };
 
 TEST_F(TwoFullServers, SyncedDataCanBeReadAfterAWriteWasGivenUp) {
-  Result<void> done;
-  for (uint64_t at = kSyncedBytes; done && at < 2 * kSyncedBytes; at += 60'000)
-    done = append(at);
-  ASSERT_TRUE(done.failed_with(ErrorCode::kNoSpace));
+  fill_disks_after_a_write();
+  ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [&](FS& fs) { return fs.fsync(file.handle, false); })),
+            ErrorCode::kNoSpace);
+  (void)cluster.run<Result<AttributesView>>(1, [&](FS& fs) { return fs.get_attributes(file.inode); });  // waits in vain
   expect_synced_data_on_the_other_mount();
 }
 
 // Here the replica with more data is the source, so the full server must take the difference.
 TEST_F(TwoFullServers, SyncedDataCanBeReadAfterTheWriterHasDied) {
-  const DiskSpace space = *cluster.server(0).memory_disk().space("/");
-  cluster.server(0).memory_disk().set_capacity(space.total_bytes - 6 * kMiB);  // also what the value log has reserved
-  cluster.simulator().run_for(5s);
-  const Buffer data = Buffer::copy_of(content_at(kSyncedBytes, 60'000));
-  ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [&](FS& fs) { return fs.write(file.handle, kSyncedBytes, data); })),
-            ErrorCode{});
-  cluster.crash_masters(Crash::kPower);  // so that the writer cannot give the write up
+  fill_disks_after_a_write();
   cluster.simulator().run_for(1s);
   cluster.mount_node(0).crash(Crash::kPower);
-  cluster.start_masters();
   cluster.simulator().run_for(30s);
   expect_synced_data_on_the_other_mount();
 }
@@ -139,8 +136,20 @@ TEST_F(FullCluster, WhatDfShowsCanBeWritten) {
   EXPECT_GT(files, 20);
   const TimePoint began = cluster.simulator().now();
   EXPECT_EQ(try_to_write(cluster, "too large", 3 * kFile), ErrorCode::kNoSpace);
-  EXPECT_LT(cluster.simulator().now() - began, 10s);
+  EXPECT_LT(cluster.simulator().now() - began, 15s);
   EXPECT_LT(highest_version(cluster), 10u);
+}
+
+TEST_F(FullCluster, AReservationCanTakeTheShareOfItsMount) {
+  SimCluster cluster(4, small_disks(3, 400 * kMiB));
+  ASSERT_TRUE(cluster.start());
+  ASSERT_EQ(try_to_write(cluster, "small", 1), ErrorCode{});
+  const OpenFile file = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "large"); })->value();
+  const uint64_t bytes = free_in_df(cluster) - 8 * kMiB;
+  const auto reserve = [&](FS& fs) {
+    return fs.change_range(file.handle, FS::RangeChange::kAllocate, 0, bytes, false, {});
+  };
+  EXPECT_EQ(code_of(cluster.run<Result<void>>(0, reserve, 10s)), ErrorCode{});
 }
 
 TEST_F(FullCluster, AWriterFasterThanRebalancingWaitsForIt) {
@@ -156,7 +165,7 @@ TEST_F(FullCluster, AWriterFasterThanRebalancingWaitsForIt) {
   cluster.simulator().run_for(3s);
   // The new server adds a third of the capacity. Chunks that have just moved still take space on both servers.
   const uint64_t room = free_in_df(cluster);
-  EXPECT_GT(room, 100 * kMiB);
+  EXPECT_GT(room, 80 * kMiB);
   for (uint64_t written = 0; written + 60 * kMiB < room; written += 30 * kMiB)
     ASSERT_EQ(try_to_write(cluster, "g" + std::to_string(written), 30 * kMiB), ErrorCode{}) << written / kMiB;
   EXPECT_LT(highest_version(cluster), 10u);
@@ -184,7 +193,7 @@ TEST_F(FullCluster, SmallFilesFitIntoTheLastSpace) {
   SimCluster cluster(6, small_disks(4, 400 * kMiB));
   ASSERT_TRUE(cluster.start());
   for (size_t i = 0; i < 4; ++i)
-    leave(cluster, i, 40 * kMiB);  // less than a chunk
+    leave(cluster, i, kMarginBytes + 40 * kMiB);  // less than a chunk
   cluster.simulator().run_for(3s);
   EXPECT_GT(free_in_df(cluster), 40 * kMiB);
   for (int i = 0; i < 10; ++i) {

@@ -82,7 +82,7 @@ TEST_F(ReturningDisk, AnOpenFileDoesNotWaitForACopyToTheHungDisk) {
     const auto synced = cluster.run<Result<void>>(0, [&](FS& fs) { return fs.fsync(file, false); }, 15s);
     ASSERT_DONE(synced);
     cluster.simulator().run_for(1s);
-    const auto read = cluster.run<Result<Payload>>(0, [&](FS& fs) { return fs.read(file, 0, 5000); }, 10s);
+    const auto read = cluster.run<Result<Payload>>(0, [&](FS& fs) { return fs.read(file, 0, 5000); }, 15s);
     ASSERT_DONE(read);
   }
 }

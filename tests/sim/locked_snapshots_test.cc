@@ -34,7 +34,7 @@ using IntrudersMethods = std::tuple<
     ServerDisksRequest, RevokeRequest, SetExportRequest, CheckStopRequest, ActivityRequest, TraceRequest,
     ExamineRequest, ExportRequest, RestoreStatusRequest, AcceptRestoreRequest, ListLocksRequest, BreakLocksRequest,
     WhyRequest, RepairMetadataRequest, CheckServerRequest, EventsRequest, LockedSnapshotsRequest, MutateRequest,
-    FinalizeRequest, SetDefaultGoalRequest, OpenSessionRequest, CloseSessionRequest>;
+    FinalizeRequest, SetDefaultGoalRequest, OpenSessionRequest, CloseSessionRequest, AskSpaceRequest>;
 using ServersMethods =
     std::tuple<RaiseVersionRequest, CopyChunkRequest, SealChunkRequest, DeleteChunksRequest, CloneChunkRequest,
                StatChunksRequest, SetDiskRequest, BuildChunkRequest, CheckPartsRequest, MeasureChunkRequest,

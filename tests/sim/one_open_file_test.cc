@@ -102,15 +102,15 @@ TEST_F(OneOpenFile, WhereTwoCopiesDoAFullServerIsLeftOut) {
   expect_content(cluster, 1, "file", new_);
 }
 
-TEST_F(OneOpenFile, WhereNoOtherServerHasRoomAFullOneIsToldAndNothingThatWasSyncedIsLost) {
+TEST_F(OneOpenFile, AWriteIsRefusedWhileFewerThanMinCopiesServersHaveSpace) {
   SimCluster cluster(8, {.mounts = 2, .master = {.default_min_copies = 3}});
   ASSERT_TRUE(cluster.start());
   open_file(cluster);
   fill_disk(cluster.server(1));
-  put(cluster, 0, pattern(200'000, 9), {});  // two of the three replicas accept it
-  fsync(cluster, ErrorCode::kNoSpace);
+  put(cluster, 0, pattern(200'000, 9), ErrorCode::kNoSpace);
+  fsync(cluster, {});
+  expect_content(cluster, 1, "file", old_);
   empty_disk(cluster.server(1));
-  // These writes reuse the sequence numbers of the ones that were given up.
   put(cluster, 0, new_, {});
   fsync(cluster, {});
   for (size_t i = 0; i < cluster.servers(); ++i) {
@@ -120,17 +120,6 @@ TEST_F(OneOpenFile, WhereNoOtherServerHasRoomAFullOneIsToldAndNothingThatWasSync
     cluster.start_server(i);
     ASSERT_TRUE(cluster.simulator().run_until([&] { return cluster.registered_servers() == 3; }, 60s));
   }
-}
-
-TEST_F(OneOpenFile, AWriteThatFailedWhileNobodyWaitedForItIsToldByTheNextFsync) {
-  SimCluster cluster(9, {.mounts = 1, .master = {.default_min_copies = 3}});
-  ASSERT_TRUE(cluster.start());
-  open_file(cluster);
-  fill_disk(cluster.server(1));
-  put(cluster, 0, pattern(5000, 3), {});
-  put(cluster, 100'000, pattern(5000, 4), {});  // at another offset, so that the first write is sent
-  cluster.simulator().run_for(50ms);            // less than the mount's write-back delay
-  fsync(cluster, ErrorCode::kNoSpace);
 }
 
 TEST_F(OneOpenFile, AFlippedByteOnAnyServerDoesNotHoldUpTheRecoveryOfADeadWritersChunk) {

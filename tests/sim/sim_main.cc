@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 
 #include "common/base/log.h"
+#include "tests/sim/fill_run.h"
 #include "tests/sim/mirror/mirror_run.h"
 #include "tests/sim/random_workload.h"
 #include "tests/sim/recovery/recovery_run.h"
@@ -42,6 +43,7 @@ struct Arguments {
   bool has_operator = false;
   bool recovery = false;
   bool silence = false;
+  bool fill = false;
   bool restarts = false;
   bool elections = false;
   bool hard = false;
@@ -58,6 +60,7 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
   auto run_workload = arguments.survival   ? survival::run_survival_seed
                       : arguments.recovery ? recovery::run_recovery_seed
                       : arguments.silence  ? silence::run_silence_seed
+                      : arguments.fill     ? run_fill_seed
                       : arguments.mirror   ? mirror::run_mirror_seed
                       : arguments.rules    ? rule_sim::run_rules_seed
                       : arguments.trees    ? run_tree_seed
@@ -98,6 +101,7 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
                result.failure,
                arguments.kernel    ? "--kernel "
                : arguments.silence ? "--silence "
+               : arguments.fill    ? "--fill "
                : arguments.rules   ? "--trees --rules "
                : arguments.trees   ? "--trees "
                : arguments.copies  ? "--copies "
@@ -144,6 +148,7 @@ int run(int argc, char** argv) {
       ->needs("--survival");
   app.add_flag("--recovery", arguments.recovery, "Instead: restore the metadata, with disks that return late");
   app.add_flag("--silence", arguments.silence, "Instead: mounts with kernels fall silent, and keep their sessions");
+  app.add_flag("--fill", arguments.fill, "Instead: programs on several mounts fill a small cluster");
   app.add_option("--bound", arguments.bound,
                  "With --kernel: seconds that a call may take (default: what the worst faults may cost)");
   app.add_flag("--names", arguments.names, "Mounts change names locally, and report to the masters afterwards");

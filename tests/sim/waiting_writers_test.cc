@@ -36,7 +36,7 @@ class DirtyMapping : public KernelCaches {
 class WaitingWriter : public CodedTest {
  protected:
   static constexpr size_t kLargeBytes = 20 * kMiB;
-  static constexpr uint64_t kSlowBytesPerSecond = 1'100'000;
+  static constexpr uint64_t kSlowBytesPerSecond = 1'300'000;
   static constexpr Duration kSessionTime = 10s;
 
   void SetUp() override {
@@ -148,7 +148,7 @@ TEST_F(WaitingWriter, WhoseChunkNeedsASecondCopyKeepsItsSession) {
   expect_stored("new");
 }
 
-TEST_F(WaitingWriter, ForSpaceKeepsItsSession) {
+TEST_F(WaitingWriter, ForSpaceDelaysNoReader) {
   constexpr int kRemoved = 8;
   make("f", 100);
   for (int i = 0; i < kRemoved; ++i)
@@ -163,18 +163,15 @@ TEST_F(WaitingWriter, ForSpaceKeepsItsSession) {
   leave_free(0);
   pass(10s);
   open_file();
-  const auto stat = std::make_shared<std::optional<Result<AttributesView>>>();
   for (int i = 0; i < kRemoved; ++i) {  // space is being freed, but too little
     ASSERT_TRUE(on_mount<void>([i](FS& fs) { return fs.unlink(kRootInode, std::to_string(i)); }));
     if (i == 0) begin(fs(0).write(handle_, 0, Buffer::copy_of(std::string(16 * kMiB, 'n'))));
-    if (i == 0) cluster().mount_node(1).spawn(keep_result(fs(1).get_attributes(file_), stat));
+    EXPECT_LT(stat_elsewhere(), 1s);
     pass(2s);
   }
-  EXPECT_FALSE(stat->has_value());
+  EXPECT_FALSE(result_->has_value()) << "the data is not accepted before it has space";
   leave_free(kGiB);
   expect_success();
-  ASSERT_TRUE(soon([&] { return stat->has_value(); }));
-  EXPECT_TRUE(stat->value());
   expect_stored("nnn");
 }
 

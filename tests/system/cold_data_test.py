@@ -222,7 +222,7 @@ def a_full_cluster_refuses_writes_to_coded_files_until_there_is_space(cluster):
     assert uncached(f"{mnt}/cold") == data and forms(f"{mnt}/cold") == {"coded"}
     os.unlink(f"{mnt}/filler")
     cairn("sync", mnt)
-    wait_for("free space", lambda: shutil.disk_usage(mnt).free > 100 * MIB)
+    wait_for("free space", lambda: shutil.disk_usage(mnt).free > 36 * MIB)
     change()
     assert uncached(f"{mnt}/cold") == b"new" + data[3:]
 

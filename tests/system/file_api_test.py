@@ -356,7 +356,7 @@ def access_times(cluster):
 def room_is_what_can_be_written(cluster):
     mib = 1 << 20
     cluster.configure({"master": {"limits": {"inodes": 20}}, "chunkserver": {"store": {"reserve": '"24MiB"'}}})
-    for i, size in ((1, "1000m"), (2, "60m"), (3, "600m")):
+    for i, size in ((1, "1064m"), (2, "124m"), (3, "664m")):
         cluster.give_disk(f"chunkserver-{i}", size)
     cluster.up()
     mnt = cluster.mount()
@@ -369,7 +369,8 @@ def room_is_what_can_be_written(cluster):
     with open(f"{mnt}/two/f", "wb") as f:
         f.write(bytes(range(256)) * 4096 * 100)
         os.fsync(f.fileno())
-    wait_for("the room to go down", lambda: os.statvfs(f"{mnt}/two").f_bavail * 4096 // mib <= free["two"] - 90)
+    # A whole chunk on the smallest disk takes 28 MiB that df has left out.
+    wait_for("the room to go down", lambda: os.statvfs(f"{mnt}/two").f_bavail * 4096 // mib <= free["two"] - 62)
     space = os.statvfs(mnt)
     assert space.f_files == 20 and space.f_ffree == 20 - inodes_used(mnt) > 0
     made = 0

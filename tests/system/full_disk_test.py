@@ -8,6 +8,7 @@ import os
 import random
 import shutil
 import sqlite3
+import subprocess
 
 from local_cluster import CAIRN, main, run, three_masters, wait_for
 from support.filling import MIB, SETTINGS, block, check_file, drop_cache, write_file
@@ -33,11 +34,9 @@ def write_at_once(paths, count):
     for i in range(count):
         for n, path in enumerate(paths):
             do(path, lambda n=n, path=path, i=i: files[path].write(block(10_000 * n + i)))
-            if i == 0:  # a chunk that is not yet part of its file would be deleted after ENOSPC, and free its space
-                do(path, lambda path=path: os.fsync(files[path].fileno()))
-    for path in paths:
-        do(path, lambda path=path: os.fsync(files[path].fileno()))
-        do(path, lambda path=path: files[path].close())
+    for file in files.values():
+        os.fsync(file.fileno())
+        file.close()
     return failed
 
 
@@ -58,8 +57,7 @@ def a_full_cluster_says_so_and_recovers(cluster):
     failed = write_at_once(paths, 30)
     codes = set(failed.values()) - {0}
     assert codes == {errno.ENOSPC}, failed
-    # The refused data of eight writers frees its space again, so this file must be as large as a whole disk.
-    assert write_file(f"{mnt}/one more", 0, 200) == errno.ENOSPC
+    assert write_file(f"{mnt}/one more", 0, 24) == errno.ENOSPC
     free = [shutil.disk_usage(disk).free / MIB for disk in cluster.disks]
     assert min(free) > 20, f"writers used the reserve of 24 MiB: {free} MiB are free"
     # Nothing else is affected: fsynced data is correct, names can be created and changed, and all programs run.
@@ -71,8 +69,7 @@ def a_full_cluster_says_so_and_recovers(cluster):
         for i in range(1, 8):
             check_file(f"{root}/small{i}", 100 * i, 4)
     for n, path in enumerate(paths):
-        if not failed[path]:
-            check_file(path, 10_000 * n, 30)
+        check_file(path, 10_000 * n, os.path.getsize(path) // MIB if failed[path] else 30)
     assert all_run(cluster)
     status = wait_for("all servers to be up", lambda: (found := cluster.status()) and all(s["alive"] for s in found["servers"]) and found)
     assert status["chunks"]["lost"] == 0 and all(s["stores_failed"] == 0 for s in status["servers"])
@@ -85,6 +82,39 @@ def a_full_cluster_says_so_and_recovers(cluster):
         check_file(f"{root}/again", 5000, 24)
         check_file(f"{root}/dir/small0", 0, 4)
     cluster.umount(mnt)
+
+
+@three_masters
+def moved_files_are_whole_in_one_place(cluster):
+    """Four machines move files into a cluster that fills up. A file that has reserved its space is written last."""
+    cluster.configure(SETTINGS)
+    for i in (1, 2, 3):
+        cluster.give_disk(f"chunkserver-{i}", "140m")
+    cluster.up()
+    mounts = [cluster.mount(f"machine{n}") for n in range(4)]
+    reserved = os.open(f"{mounts[0]}/reserved", os.O_WRONLY | os.O_CREAT)
+    os.posix_fallocate(reserved, 0, 16 * MIB)
+    files = {(n, f"{n}-{i}"): block(100 * n + i)[:10_000 * (i + 1)] for n in range(4) for i in range(60)}
+    sources = [f"{cluster.folder}/source{n}" for n in range(4)]
+    for (n, name), data in files.items():
+        os.makedirs(sources[n], exist_ok=True)
+        with open(f"{sources[n]}/{name}", "wb") as file:
+            file.write(data)
+    movers = [subprocess.Popen(["mv", *os.listdir(source), mount], cwd=source, stderr=subprocess.PIPE, text=True)
+              for source, mount in zip(sources, mounts)]
+    errors = [line for mover in movers for line in mover.communicate()[1].splitlines()]
+    assert errors and all("error writing" in line and line.endswith("No space left on device") for line in errors), errors
+    for i in range(16):
+        os.write(reserved, block(i))
+    os.close(reserved)
+    for mount in mounts:
+        run([CAIRN, "sync", mount])
+    check_file(f"{mounts[1]}/reserved", 0, 16)
+    moved = {(n, name): data for (n, name), data in files.items() if not os.path.exists(f"{sources[n]}/{name}")}
+    assert len(moved) + len(errors) == len(files) and sum(map(len, moved.values())) > 20 * MIB
+    for (n, name), data in moved.items():
+        with open(f"{mounts[n - 1]}/{name}", "rb") as file:
+            assert file.read() == data, f"{name} is whole in neither place"
 
 
 def store_in_a_mapping(fd, data):
@@ -130,6 +160,8 @@ def each_way_to_write_says_so(cluster):
         path = f"{mnt}/source" if flags is None else f"{mnt}/{name}"
         fd = files[name] = os.open(path, os.O_RDWR | os.O_CREAT | (flags or 0), 0o600)
         try:
+            if name == "mapping":  # stores take no share, so they can use the servers' last 64 MiB
+                store_in_a_mapping(fd, data * 11)
             write(fd)
             os.fsync(fd)
             code = 0
@@ -252,11 +284,10 @@ def a_full_cluster_is_written_on_when_a_server_is_added(cluster):
         assert write_file(f"{mnt}/{i}", 10 * i, 4) == 0, f"file {i - files + 1} after the server had come"
     for i in range(files + 8):
         check_file(f"{mnt}/{i}", 10 * i, 4)
-    os.unlink(f"{mnt}/one more")  # otherwise the unmount reports its lost data
     cluster.umount(mnt)
 
 
 if __name__ == "__main__":
-    main([a_full_cluster_says_so_and_recovers, each_way_to_write_says_so, removed_small_files_give_their_room_back,
-          sqlite_commits_no_half_transaction, a_full_cluster_is_written_on_when_a_server_is_added],
+    main([a_full_cluster_says_so_and_recovers, moved_files_are_whole_in_one_place, each_way_to_write_says_so,
+          removed_small_files_give_their_room_back, sqlite_commits_no_half_transaction, a_full_cluster_is_written_on_when_a_server_is_added],
          only_by_name=[removed_small_files_give_their_room_back_on_larger_disks])

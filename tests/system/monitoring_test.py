@@ -6,6 +6,7 @@ import glob
 import itertools
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -223,10 +224,15 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
         wait_for(f"the alerts {names}", lambda: set(names) <= prom.alerts())
 
     def fill_until_alert():
-        """Adds a small synced file. One large file would not do: after ENOSPC, its unsynced part is deleted."""
-        with contextlib.suppress(OSError), open(f"{mnt}/single/large/{next(names)}", "wb") as f:
-            f.write(bytes(8 << 20))
-            os.fsync(f.fileno())
+        """Writers leave 64 MiB of each disk, which is a third of these. So another program takes most of the rest."""
+        try:
+            with open(f"{mnt}/single/large/{next(names)}", "wb") as f:
+                f.write(bytes(8 << 20))
+                os.fsync(f.fileno())
+        except OSError:
+            for disk in cluster.disks:
+                with open(f"{disk}/foreign", "ab") as f:
+                    os.posix_fallocate(f.fileno(), f.tell(), max(shutil.disk_usage(disk).free - (30 << 20), 1))
         return "CairnNearlyFull" in prom.alerts()
 
     def all_well():
@@ -281,6 +287,8 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
         os.mkdir(f"{mnt}/single/large")
         wait_for("the alert CairnNearlyFull", fill_until_alert)
         shutil.rmtree(f"{mnt}/single/large")
+        for disk in cluster.disks:
+            pathlib.Path(f"{disk}/foreign").unlink(missing_ok=True)
         all_well()
         print("        a certificate expires soon, and is renewed", flush=True)
         certificate("3")

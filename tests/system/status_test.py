@@ -1,5 +1,6 @@
 """`cairn status`: warnings about full disks and incomplete upgrades. Wrong arguments of other commands for operators."""
 
+import errno
 import json
 import os
 import time
@@ -7,6 +8,7 @@ import time
 import local_cluster
 from cut_off import in_own_network
 from local_cluster import CAIRN, main, run, wait_for
+from support.filling import write_file
 
 
 def status(cluster):
@@ -23,9 +25,7 @@ def a_full_disk_is_no_healthy_one(cluster):
     mnt = cluster.mount()
     assert " full" not in status(cluster)[1], status(cluster)
     path = os.path.join(mnt, "large")
-    with open(path, "wb") as f:
-        f.writelines([os.urandom(1 << 20)] * 170)
-        os.fsync(f.fileno())
+    assert write_file(path, 0, 170) == errno.ENOSPC
     wait_for("a warning", lambda: "is full and gets no new chunks" in status(cluster)[1])
     wait_for("its consequence", lambda: "NEW DATA CANNOT BE WRITTEN" in status(cluster)[1])
     assert status(cluster)[0] == 3 and "[cannot_write, critical]" in status(cluster)[1]

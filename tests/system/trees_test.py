@@ -24,7 +24,7 @@ def write_synced(path, mib):
 def a_full_cluster_names_what_to_delete(cluster):
     cluster.configure({"master": {"cluster": {"delete_grace": '"1s"'}}, "chunkserver": {"store": {"reserve": '"24MiB"'}}})
     for i in (1, 2, 3):
-        cluster.give_disk(f"chunkserver-{i}", "200m")
+        cluster.give_disk(f"chunkserver-{i}", "264m")
     (mount,) = start(cluster)
     data, home = make_directory(f"{mount}/data"), make_directory(f"{mount}/home")
     cairn("trash", "set", home, "1w")
@@ -48,7 +48,7 @@ def a_full_cluster_names_what_to_delete(cluster):
     wait_for("advice that names the oldest snapshot", lambda: any("/data" in warning and "version0" in warning for warning in advice()))
     assert [snapshot["kept_bytes"] for snapshot in cairn_json("snapshot", "list", data)["snapshots"]] == [20 * MIB] * 7
     cairn("snapshot", "delete", *(f"{data}/.snapshots/version{i}" for i in range(6)))
-    wait_for("free space", lambda: min(server["free_bytes"] for server in cluster.status()["servers"]) > 100 * MIB)
+    wait_for("free space", lambda: min(server["free_bytes"] for server in cluster.status()["servers"]) > 164 * MIB)
     write_synced(f"{data}/again", 60)
     assert len(read(f"{data}/.snapshots/version6/file")) == 20 * MIB
     wait_for("the advice to end", lambda: not advice())

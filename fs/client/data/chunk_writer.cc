@@ -17,6 +17,7 @@ namespace cairn {
 namespace {
 constexpr Duration kCapabilityAge = std::chrono::minutes(20);  // they are valid for an hour
 constexpr Duration kRepairPause = std::chrono::milliseconds(200);
+constexpr Duration kFullPause = std::chrono::milliseconds(500);
 // The leader has made the truncation already. Another change may wait for a recall, which waits for this chunk.
 constexpr Duration kTruncationWait = std::chrono::seconds(3);
 constexpr Duration kTruncationPause = std::chrono::milliseconds(1);
@@ -79,7 +80,8 @@ void ChunkWriter::write(std::vector<WriteRange> ranges, Delivery delivery) {
   const uint64_t message_bytes = servers_.message_bytes();
   for (auto range = ranges.begin(); range != ranges.end() && !broken_;) {
     const uint64_t first = writes_.last() + 1;
-    for (uint64_t bytes = 0; range != ranges.end() && bytes < message_bytes;) {
+    for (uint64_t bytes = 0;
+         range != ranges.end() && bytes < message_bytes && writes_.last() + 1 - first < kWriteRangesMax;) {
       const uint64_t end = range->offset + message_bytes - bytes + kSmallTransferBytes - 1;
       const uint64_t room = end - end % kSmallTransferBytes - range->offset;
       WriteRange part = range->size > room ? range->take_front(room) : std::move(*range++);
@@ -324,8 +326,16 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::o
                                  .failed = failed,
                                  .reason = reason,
                                  .synced_sequence = writes_.synced(),
-                                 .error = error ? static_cast<uint16_t>(error->code) : uint16_t{0}};
+                                 .error = error ? static_cast<uint16_t>(error->code) : uint16_t{0},
+                                 .keeps_data = keeps_ && !retired_};
     auto reply = co_await master_.replica_failed(std::move(request));
+    is_refused_ = reply && reply->lacks_space;
+    if (is_refused_) {
+      lacks_room_ = true;
+      changed_.notify_all();
+      (void)co_await tasks_.sleep_for(kFullPause);
+      continue;
+    }
     if (!reply && !is_temporary(reply.code())) {
       co_await break_with(reply.error());
       break;
@@ -471,6 +481,7 @@ Error ChunkWriter::too_late() const {
 
 Task<Result<void>> ChunkWriter::wait_until(TimePoint deadline) {
   if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled);
+  if (is_refused_) co_return too_late();
   const uint64_t ended = patient_waits_ended_;
   Result<void> changed = co_await changed_.wait_until(master_.patience(), deadline);
   if (!changed || (Patience::is_patient(deadline) && ended != patient_waits_ended_)) co_return too_late();

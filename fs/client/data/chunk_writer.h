@@ -74,6 +74,10 @@ class ChunkWriter {
   // Waits until every write that was taken so far is on disk on all replicas.
   Task<Result<void>> sync(TimePoint deadline);
 
+  // If the masters find no space, the writes are kept, and sent again later. The waits above then fail with kNoSpace
+  // immediately. False: the chunk breaks instead.
+  void keep_without_space(bool keeps) { keeps_ = keeps; }
+
   // Replaces an old capability; they expire after an hour. Call before using grant().
   Task<void> renew_capability();
   // A replica has refused a read because `version` is too old: the master has bumped it, for example for a replica that
@@ -90,6 +94,7 @@ class ChunkWriter {
   uint64_t last_sequence() const { return writes_.last(); }  // of the last write that was taken
   uint64_t synced_sequence() const { return writes_.synced(); }  // the writes up to it are on disk on all replicas
   uint64_t unsynced_bytes() const { return writes_.bytes(); }
+  auto unsynced_writes() const { return writes_.among({.first = 0, .last = UINT64_MAX}); }
   // End of the furthest byte in the chunk, and whether it has been truncated to `limit`.
   uint32_t length() const { return length_; }
   bool trimmed() const { return trimmed_; }
@@ -170,6 +175,8 @@ class ChunkWriter {
   bool retired_ = false;
   bool repairing_ = false;
   bool lacks_room_ = false;  // its servers had no free space for the last writes
+  bool is_refused_ = false;  // the masters have just found no space on other servers either
+  bool keeps_ = true;
   SpaceWait space_{master_.patience()};
   TimePoint check_loss_at_{};
   uint64_t patient_waits_ended_ = 0;  // how often

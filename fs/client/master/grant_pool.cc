@@ -97,19 +97,6 @@ Task<Result<ChunkGrant>> GrantPool::take_after_failure(TimePoint failed_taken_at
   co_return grant;
 }
 
-// The grants in the pool prove nothing: they may be older than the outage.
-Task<void> GrantPool::wait_for_servers(Goal goal, uint8_t min_copies, TimePoint deadline) {
-  for (Result<void> slept; slept && !master_.patience().is_over(deadline);) {
-    GrantChunksOp op{.goal = goal, .min_copies = min_copies};
-    op.placements.resize(1);
-    const Result<MutationReply> reply = co_await master_.mutate(std::move(op));
-    if (reply && !reply->grants.empty()) give_back({reply->grants.front().chunk});
-    if (!reply.failed_with(ErrorCode::kTooFewReplicas) || waits_for_room(reply.error())) co_return;
-    master_.patience().note_outage("chunkservers", reply.error());
-    slept = co_await tasks_.sleep_for(kRefillAgain);
-  }
-}
-
 Task<void> GrantPool::refill(Goal goal, uint8_t min_copies) {
   Kind& kind = kind_of(goal, min_copies);
   GrantChunksOp op{.goal = goal, .min_copies = min_copies, .avoid = servers_.silent_servers()};

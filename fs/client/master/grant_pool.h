@@ -30,8 +30,6 @@ class GrantPool {
   // chunk was taken: they may be on the same servers, and the master may know better by now.
   Task<Result<ChunkGrant>> take_after_failure(TimePoint failed_taken_at, Goal goal, uint8_t min_copies,
                                               TimePoint deadline);
-  // Waits while the masters find fewer than `min_copies` chunkservers for a new chunk.
-  Task<void> wait_for_servers(Goal goal, uint8_t min_copies, TimePoint deadline);
   // Returns chunks that are not needed, even if they contain data. Runs in the background.
   void give_back(const std::vector<ChunkId>& chunks);
   // A commit has made the chunk part of a file.

@@ -6,24 +6,13 @@
 namespace cairn::ops {
 
 namespace {
-// Checks that there is enough free space for what the file does not have yet. This is at least the part of the range
-// past all that the file has, and at least the part of `length` that exceeds its allocated bytes. The masters subtract
-// the space when they receive the next commit.
-Task<Result<void>> room_for(Client& client, const Inode& inode, uint64_t offset, uint64_t length) {
-  Attributes seen = client.view.seen(inode.attributes);
-  uint64_t end = offset + length;
-  uint64_t behind = end - std::min(end, std::max({offset, seen.size, seen.allocated_bytes}));
-  uint64_t missing = std::max(behind, length - std::min(length, seen.allocated_bytes));
-  if (missing == 0 || client.free_space.take(missing, client.world.clock().now())) co_return Result<void>();
-  Result<StatFsReply> space = co_await stat_fs(client, inode.id());
-  if (space && missing > space->free_bytes && client.is_hard()) {  // servers that are down do not count
-    co_await client.grants.wait_for_servers(seen.goal, seen.min_copies, client.for_writers.deadline());
-    space = co_await stat_fs(client, inode.id());
-  }
-  if (!space) co_return space.error();
-  if (missing > space->free_bytes) co_return Error(ErrorCode::kNoSpace, "the cluster has too little free space");
-  client.free_space.heard(space->free_bytes - missing, client.world.clock().now());
-  co_return Result<void>();
+// How much of the range may have no space yet. Only the chunkservers know where a file's holes are, so any of them may
+// lie in the range.
+uint64_t missing_bytes(const Attributes& file, uint64_t offset, uint64_t length) {
+  const uint64_t end = offset + length;
+  const uint64_t behind = end - std::min(end, std::max({offset, file.size, file.allocated_bytes}));
+  const uint64_t reach = std::max(file.size, end);
+  return std::max(behind, std::min(length, reach - std::min(reach, file.allocated_bytes)));
 }
 
 // The size that quotas count for a file with a reservation up to `end`. The rest of its last block is free.
@@ -50,6 +39,11 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
   Inode& inode = handle->inode;
   Using use(inode);
   FileWriter& writer = client.files.writer(inode);
+  Result<SpaceShares::Taken> space = SpaceShares::Taken();
+  const uint64_t missing = missing_bytes(client.view.seen(inode.attributes), offset, length);
+  if (change != FileSystem::RangeChange::kPunch && missing > 0)
+    space = co_await writer.space().take_for_reservation(offset, length, missing);
+  if (!space) co_return space.error();
   const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
   if (!admitted) co_return admitted.error();
   const StillWanted allowed = [&] { return client.handles.may_change(id, call, wanted, unseen); };
@@ -68,16 +62,14 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
     if (!done) co_return done.error();
     remaining = std::clamp(client.view.seen(inode.attributes).size, offset, offset + length) - offset;
   }
-  if (change == FileSystem::RangeChange::kAllocate) {
-    Result<void> room = co_await room_for(client, inode, offset, length);
-    if (!room) co_return room;
-  } else {
+  if (change != FileSystem::RangeChange::kAllocate) {
     auto zero = [&](const StillWanted& paid) { return without_offset(writer.zero(offset, remaining, paid)); };
     done = co_await client.charges.change_content(inode, [](uint64_t size) { return size; }, allowed, zero);
     if (!unseen) co_return unseen;
   }
   if (done && remaining > 0 && change != FileSystem::RangeChange::kPunch)
     done = co_await client.charges.change_content(inode, end, allowed, allocate);
+  writer.space().keep_until_committed(std::move(*space));
   if (!unseen) co_return unseen;
   if (offset + length > client.view.seen(inode.attributes).size) co_await client.charges.report_reservation(inode);
   co_return done ? Result<void>() : done.error();

@@ -24,8 +24,4 @@ Task<Result<AttributesView>> get_attributes(Client& client, InodeId id) {
   co_return AttributesView{.attributes = seen, .valid_for = client.view.left_of(seen)};
 }
 
-Task<Result<StatFsReply>> stat_fs(Client& client, InodeId inode) {
-  return client.master.ask(StatFsRequest{.inode = inode});
-}
-
 }  // namespace cairn::ops

@@ -50,8 +50,6 @@ Task<Result<FileSystem::Listing>> ask_listing(Client& client, InodeId directory,
 Task<void> list_all(Client& client, InodeId directory, bool plus);
 // get_attributes.cc
 Task<Result<AttributesView>> get_attributes(Client& client, InodeId inode);
-// The cluster's space. For a file, it ignores quotas.
-Task<Result<StatFsReply>> stat_fs(Client& client, InodeId inode);
 // set_attributes.cc
 Task<Result<AttributesView>> set_attributes(Client& client, InodeId inode, FileSystem::Changes changes);
 // xattr.cc

@@ -56,16 +56,17 @@ Result<AttributesView> learn(Client& client, const Result<MutationReply>& reply)
   return AttributesView{.attributes = seen, .valid_for = client.view.left_of(seen)};
 }
 
-// The masters truncate a file, so they must first receive what was written. Writes wait while the permit exists.
+// The masters truncate a file, so they must first receive what was written, unless it lacks space. Writes wait while
+// the permit exists.
 Task<Result<Semaphore::Permit>> finish_writes(Client& client, Inode& inode) {
   if (!inode.file && inode.attributes.type != FileType::kRegular) co_return Semaphore::Permit();
   FileWriter& writer = client.files.writer(inode);
   Result<Semaphore::Permit> no_writes = co_await writer.admit(FileWriter::Change::kTruncation);
   if (!no_writes) co_return no_writes;
   Result<void> synced = co_await writer.sync();
-  // Data without space is given up, and the handles get that error. The truncation itself needs no space.
-  if (synced.failed_with(ErrorCode::kNoSpace)) synced = co_await writer.sync();
-  if (!synced) co_return synced.error();
+  // The truncation itself needs no space. A leader of 0.7.0 has given the data up, and the handles get that error.
+  if (synced.failed_with(ErrorCode::kNoSpace) && !writer.lacks_space()) synced = co_await writer.sync();
+  if (!synced && !writer.lacks_space()) co_return synced.error();
   co_return no_writes;
 }
 
@@ -99,11 +100,15 @@ Task<Result<AttributesView>> set_size(Client& client, Inode& inode, FileSystem::
   const Result<Semaphore::Permit> no_writes = co_await finish_writes(client, inode);
   if (!no_writes) co_return no_writes.error();
   if (const Result<void> locked = check_locks(); !locked) co_return locked.error();  // lost during the waits
+  Result<bool> dropped = false;
+  if (inode.writer() && inode.writer()->lacks_space()) dropped = co_await inode.writer()->drop_for_truncation(size);
+  if (!dropped) co_return dropped.error();
   const Attributes before = inode.attributes;
   // During an open with O_TRUNC, the kernel still writes pages back. Their commit must not restore the old size.
   if (inode.writer()) inode.writer()->set_truncating(true);
   const Result<MutationReply> reply = co_await change(client, inode, changes, only_in);
   if (inode.writer()) inode.writer()->set_truncating(false);
+  if (*dropped && !reply) inode.writer()->truncation_failed();
   if (reply.failed_with(ErrorCode::kIo)) (void)report_locks();  // this error reports them
   co_return learn_size(client, inode, before, size, reply);
 }

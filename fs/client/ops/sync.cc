@@ -25,20 +25,12 @@ Task<Result<void>> sync_changes(Client& client, Inode& inode, RequestId request)
 
 constexpr uint64_t kLeftBytesMax = kMiB;
 
-Task<void> ask_free_space(Client& client, InodeId inode) {
-  Result<StatFsReply> space = co_await stat_fs(client, inode);
-  client.free_space.heard(space ? space->free_bytes : 0, client.world.clock().now());
-}
-
 // Whether close() need not wait until the servers have accepted a small file. Its data is then sent together with that
-// of others. There must certainly be enough free space and room on the link, and no server may be silent.
+// of others. Its space must be promised, there must be room on the link, and no server may be silent.
 bool may_be_left(Client& client, const Inode& inode) {
   const uint64_t bytes = inode.writer()->unsynced_bytes();
   if (!client.journal.usable() || bytes > kLeftBytesMax || !client.servers.silent_servers().empty()) return false;
-  const TimePoint now = client.world.clock().now();
-  if (client.free_space.ask(now)) client.tasks.spawn(ask_free_space(client, inode.id()));
-  return client.servers.reserve_for_closed(bytes) &&
-         client.free_space.take(bytes + inode.writer()->unopened_bytes(), now);
+  return client.shares.are_promised() && !inode.writer()->lacks_space() && client.servers.reserve_for_closed(bytes);
 }
 
 // As on NFS, this includes the writes of other handles. Lost data is left to the handle's errors.

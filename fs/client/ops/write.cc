@@ -25,12 +25,18 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
   Inode& inode = handle->inode;
   Using use(inode);
   FileWriter& writer = client.files.writer(inode);
+  std::optional<SpaceShares::Taken> space = writer.space().try_take(writer.write_offset(offset), data.size());
+  if (!space) {
+    const ExclusiveLease::Writing writing(writer.lease());  // so that a new grant outlasts the round trip
+    Result<SpaceShares::Taken> taken = co_await writer.space().take(writer.write_offset(offset), data.size(), request);
+    if (!taken) co_return taken.error();
+    space = std::move(*taken);
+  }
   if (writer.must_decode(offset, data.size())) {
     const Result<void> decoded = co_await writer.decode(offset, data.size(), request);
     if (!decoded) co_return decoded.error();
-    handle = client.handles.find(id);
-    if (!handle) co_return Error(ErrorCode::kBadHandle);
   }
+  if (!client.handles.find(id)) co_return Error(ErrorCode::kBadHandle);
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);  // other users of the handle need its errors
   Result<void> unseen = client.handles.report(id, FileLosses::Call::kWrite);
   if (!unseen) co_return unseen.error();

@@ -81,7 +81,7 @@ void ChunkFinder::forget_let_go() {
     layout_.forget(index);
 }
 
-Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index, RequestId call) {
+Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index, RequestId call, OwnWrites own) {
   ChunkPlace place;
   FileWriter* writer = inode_.writer();
   std::shared_ptr<ChunkWriter> open = writer ? writer->chunk(index) : nullptr;
@@ -89,11 +89,13 @@ Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index, RequestId call) {
   if (open && !open->broken()) {
     // Own writes are read only after all replicas have accepted them. The read includes their sequence, because a
     // replica that has restarted since may have lost what was not on disk.
-    place.sequence = open->last_sequence();
+    place.sequence = own == OwnWrites::kAll ? open->last_sequence() : open->synced_sequence();
     place.own = true;
-    Result<void> accepted = co_await open->wait_accepted(shared_.master.request_deadline(call));
+    if (own == OwnWrites::kDurable && place.sequence == 0) co_return ChunkPlace();  // no replica needs to have it yet
+    Result<void> accepted;
+    if (own == OwnWrites::kAll) accepted = co_await open->wait_accepted(shared_.master.request_deadline(call));
     if (accepted.failed_with(ErrorCode::kCancelled) && inode_.writer() && inode_.writer()->chunk(index) != open) {
-      Result<ChunkPlace> again = co_await find(index, call);  // a truncation has dropped the chunk meanwhile
+      Result<ChunkPlace> again = co_await find(index, call, own);  // a truncation has dropped the chunk meanwhile
       co_return again;
     }
     if (!accepted) co_return accepted.error();
@@ -139,11 +141,12 @@ bool ChunkFinder::waits_for_servers() const {
 }
 
 // A hard mount fails only after a whole series of rounds in which all servers have answered.
-Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, Ask ask, RequestId request) {
+Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, Ask ask, RequestId request,
+                                             OwnWrites own) {
   Patience& patience = shared_.master.patience();
   for (;;) {
     std::optional<Error> outage;
-    const Result<void> done = co_await ask_in_rounds(index, offset, ask, request, &outage);
+    const Result<void> done = co_await ask_in_rounds(index, offset, ask, request, own, &outage);
     if (done || !outage) co_return done;
     bool gives_up = !patience.is_hard() || patience.is_abandoned(request);
     if (!gives_up) gives_up = co_await shared_.master.has_lost(inode_.id(), index, {});
@@ -154,7 +157,7 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
 }
 
 Task<Result<void>> ChunkFinder::ask_in_rounds(uint64_t index, uint32_t offset, const Ask& ask, RequestId request,
-                                              std::optional<Error>* outage) {
+                                              OwnWrites own, std::optional<Error>* outage) {
   Clock& clock = shared_.world.clock();
   Patience& patience = shared_.master.patience();
   Error last(ErrorCode::kIo);
@@ -165,7 +168,7 @@ Task<Result<void>> ChunkFinder::ask_in_rounds(uint64_t index, uint32_t offset, c
   ReportBadReplicaRequest too_new;  // the last replica with a higher version than the masters have named
   for (int round = 0; round <= rounds || (passes && clock.now() < give_up); ++round) {
     const TimePoint asked = clock.now();
-    Result<ChunkPlace> place = co_await find(index, request);
+    Result<ChunkPlace> place = co_await find(index, request, own);
     if (!place) outage->reset();
     if (!place) co_return place.error();
     if (patience.is_hard()) {  // a wait for the masters does not count

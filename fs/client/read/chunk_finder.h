@@ -43,6 +43,9 @@ struct ReaderShared {
   uint64_t ahead_credit_bytes = 0;  // see SequentialReads::Stream::share_credit()
 };
 
+// Which of this mount's writes a replica must have for a read.
+enum class OwnWrites : uint8_t { kAll, kDurable };
+
 class ChunkFinder {
  public:
   ChunkFinder(ReaderShared& shared, Inode& inode) : shared_(shared), inode_(inode) {}
@@ -51,7 +54,8 @@ class ChunkFinder {
   // call if the file has no chunk at `index`, or the chunk has no data from `offset` on. A hard mount goes on while
   // servers are away, unless the chunk is lost or the `request` is abandoned.
   using Ask = std::function<Task<Result<void>>(ReplicaAddress, ChunkPlace)>;
-  Task<Result<void>> ask_replicas(uint64_t index, uint32_t offset, Ask ask, RequestId request = 0);
+  Task<Result<void>> ask_replicas(uint64_t index, uint32_t offset, Ask ask, RequestId request = 0,
+                                  OwnWrites own = OwnWrites::kAll);
   // The first index from `index` to `last` that has a chunk; `last` + 1: none.
   Task<Result<uint64_t>> next_chunk(uint64_t index, uint64_t last, TimePoint deadline);
   // Fills the cache with the places of the first chunks. Ignores errors: a read asks again.
@@ -63,9 +67,9 @@ class ChunkFinder {
 
  private:
   // As many rounds as a soft mount makes. Sets `outage` to the last error that waiting could end.
-  Task<Result<void>> ask_in_rounds(uint64_t index, uint32_t offset, const Ask& ask, RequestId request,
+  Task<Result<void>> ask_in_rounds(uint64_t index, uint32_t offset, const Ask& ask, RequestId request, OwnWrites own,
                                    std::optional<Error>* outage);
-  Task<Result<ChunkPlace>> find(uint64_t index, RequestId call);
+  Task<Result<ChunkPlace>> find(uint64_t index, RequestId call, OwnWrites own);
   // Drops the cached layout of chunks that the writer no longer has open: the masters' records of them are newer.
   void forget_let_go();
   // While a part must be decoded, or a nearer copy is away, drops the cached layout now and then, which invalidates

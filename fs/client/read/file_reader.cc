@@ -61,15 +61,19 @@ Task<Result<Payload>> FileReader::read(uint64_t offset, uint32_t size, uint64_t 
   const RangeCache::Range wanted{.offset = offset, .size = size};
   if (std::optional<Payload> found = find_in_memory(wanted)) co_return std::move(*found);
   if (offset == 0 && !inode_.writer()) shared_.read_begins(inode_);
-  if (inode_.writer() && inode_.writer()->unsent(offset, size)) {
-    const Result<void> sent = co_await inode_.writer()->flush(request);
-    if (!sent) co_return sent.error();
-  }
+  Result<void> sent;
+  if (inode_.writer() && inode_.writer()->unsent(offset, size)) sent = co_await inode_.writer()->flush(request);
   const std::optional<Stamp> before = stamp();
   RangeCache::Range range = wanted;
   if (before)
     range = shared_.ranges.widen(inode_.id(), before->content, wanted, file_bytes, shared_.world.clock().now());
-  Result<Payload> data = co_await read_range(range, request);
+  Result<Payload> data = sent ? Result<Payload>(Payload()) : sent.error();
+  if (sent) data = co_await read_range(range, request, OwnWrites::kAll);
+  if (data.failed_with(ErrorCode::kNoSpace) && inode_.writer()) {
+    const UnsyncedView unsynced = inode_.writer()->unsynced(offset, size);
+    data = co_await read_range(wanted, request, OwnWrites::kDurable);
+    co_return data ? Result<Payload>(Payload{unsynced.over(*data)}) : data.error();
+  }
   if (!data || !before || range == wanted) co_return data;
   const Buffer window = flatten(*data);
   if (stamp() == before) shared_.ranges.put_window(inode_.id(), before->content, range.offset, window);
@@ -86,7 +90,7 @@ std::optional<Payload> FileReader::find_in_memory(RangeCache::Range wanted) cons
   return cached ? std::optional(Payload{std::move(*cached)}) : std::nullopt;
 }
 
-Task<Result<Payload>> FileReader::read_range(RangeCache::Range range, RequestId request) {
+Task<Result<Payload>> FileReader::read_range(RangeCache::Range range, RequestId request, OwnWrites own) {
   if (is_steady()) read_ahead(range.offset, range.size);
   const uint64_t unit = shared_.cache.enabled() ? kCacheBlockBytes : kChunkSizeBytes;
   Payload out;
@@ -95,7 +99,7 @@ Task<Result<Payload>> FileReader::read_range(RangeCache::Range range, RequestId 
     Buffer fetched;
     if (FetchedPieces::PiecePtr piece = pieces_.find(offset)) fetched = co_await take_fetched(piece, offset, rest);
     Result<Payload> slice = Payload{fetched};
-    if (fetched.empty()) slice = co_await read_slice(offset, rest, nullptr, request);
+    if (fetched.empty()) slice = co_await read_slice(offset, rest, nullptr, request, own);
     if (!slice) co_return slice;
     offset += payload_size(*slice);
     std::ranges::move(*slice, std::back_inserter(out));
@@ -116,7 +120,7 @@ Task<Buffer> FileReader::take_fetched(FetchedPieces::PiecePtr piece, uint64_t of
 
 // The range must lie within one chunk, and with a disk cache within one of its blocks.
 Task<Result<Payload>> FileReader::read_slice(uint64_t offset, uint32_t size, FetchedPieces::Piece* ahead,
-                                             RequestId request) {
+                                             RequestId request, OwnWrites own) {
   const auto in_chunk = static_cast<uint32_t>(offset % kChunkSizeBytes);
   Payload data;
   bool failed = false;
@@ -126,7 +130,7 @@ Task<Result<Payload>> FileReader::read_slice(uint64_t offset, uint32_t size, Fet
     Task<Result<void>> read = read_from(std::move(replica), std::move(place), offset, size, ahead, &data);
     return ahead ? without_retry(std::move(read), &failed) : std::move(read);
   };
-  Result<void> asked = co_await chunks_.ask_replicas(offset / kChunkSizeBytes, in_chunk, std::move(ask), request);
+  Result<void> asked = co_await chunks_.ask_replicas(offset / kChunkSizeBytes, in_chunk, std::move(ask), request, own);
   if (!asked) co_return asked.error();
   if (failed) co_return Error(ErrorCode::kAgain);
   if (data.empty()) data.push_back(Buffer::zeros(size));

@@ -77,7 +77,7 @@ class FileReader {
   bool is_steady();
   std::optional<Payload> find_in_memory(RangeCache::Range wanted) const;
   // From fetched pieces, the disk cache or replicas.
-  Task<Result<Payload>> read_range(RangeCache::Range range, RequestId request);
+  Task<Result<Payload>> read_range(RangeCache::Range range, RequestId request, OwnWrites own);
   void read_ahead(uint64_t offset, uint32_t size);
   // Null: there is no memory for it, or it was requested before.
   FetchedPieces::PiecePtr add_piece(uint64_t offset, uint32_t size);
@@ -87,7 +87,8 @@ class FileReader {
   // Up to `size` bytes; empty if they must be read from a replica.
   Task<Buffer> take_fetched(FetchedPieces::PiecePtr piece, uint64_t offset, uint32_t size);
   // `ahead` is the piece that will get the data; null: a program waits for it.
-  Task<Result<Payload>> read_slice(uint64_t offset, uint32_t size, FetchedPieces::Piece* ahead, RequestId request = 0);
+  Task<Result<Payload>> read_slice(uint64_t offset, uint32_t size, FetchedPieces::Piece* ahead, RequestId request = 0,
+                                   OwnWrites own = OwnWrites::kAll);
   Task<Result<void>> read_from(ReplicaAddress replica, ChunkPlace place, uint64_t offset, uint32_t size,
                                FetchedPieces::Piece* ahead, Payload* out);
   Task<Result<void>> read_chunk(ReplicaAddress replica, ChunkPlace place, uint32_t offset, uint32_t size, Payload* out,

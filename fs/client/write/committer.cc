@@ -128,14 +128,20 @@ Task<Outcome> Committer::conclude(Kind kind, Result<void> done, WriteErrors::Mom
   const bool has_failed = broken || outcome.is_loss() || done.failed_with(ErrorCode::kStale);
   const WriteErrors::Moment asked = errors_.now();
   if (has_failed && !open_()) removed = co_await is_removed(until);
+  // The masters keep a removed file while its data is unwritten, so such data would keep the file's space in use.
+  const bool lacks_space = outcome.kind == Outcome::Kind::kKept && outcome.error.code == ErrorCode::kNoSpace;
+  if (lacks_space) removed = inode_.attributes.nlink == 0 && inode_.attributes.ctime != 0 && !inode_.has_handles();
+  if (lacks_space || !is_temporary(outcome.error.code) || done) sender_.set_lacks_space(lacks_space);
   // No co_await may come between dropping the data and reporting its loss: the file would look complete meanwhile.
   // The end of a session has already dropped the refused data.
   if (removed || (outcome.kind == Outcome::Kind::kRefused && !errors_.session_ended_since(asked))) sender_.discard();
   if (removed) outcome = {};
   // A sync without an answer is repeated in the background. It is an error for the file's programs only if one of them
-  // has asked for it, and not a snapshot, a recall or a command.
+  // has asked for it, and not a snapshot, a recall or a command. A lack of space fails only the call, which its program
+  // may repeat.
   const bool is_for_others = (kind == Kind::kAll || kind == Kind::kSeal) && is_temporary(outcome.error.code);
-  const bool repeated = outcome.kind == Outcome::Kind::kKept && (kind == Kind::kBackground || is_for_others);
+  const bool repeated =
+      outcome.kind == Outcome::Kind::kKept && (kind == Kind::kBackground || is_for_others || lacks_space);
   if (repeated && !late_) {
     log_warning("client.write_back_failed", "inode={} kept_bytes={} error={}", inode_.id(), sender_.unsynced_bytes(),
                 quoted(outcome.error.message()));

@@ -15,6 +15,8 @@ constexpr Duration kTellAgain = std::chrono::milliseconds(100);
 constexpr Duration kForgetAfter = std::chrono::seconds(1);  // after the last write, if the file is closed
 constexpr uint64_t kKeptBytesMin = 256;                     // the memory of a write's record
 constexpr uint64_t kAllAdmitted = UINT32_MAX;               // a write takes one unit, a truncation all
+constexpr Duration kRecallWaitMax = std::chrono::minutes(5);     // for space; the masters end the session after ten
+constexpr Duration kNextRecall = std::chrono::seconds(3);        // of the same program
 constexpr Duration kTrimWait = std::chrono::seconds(3);          // writes, recalls and snapshots wait for a trim
 
 uint64_t block_below(uint64_t offset) {
@@ -38,11 +40,15 @@ FileWriter::FileWriter(WriterShared& shared, Inode& inode)
       changes_(shared, inode, unsent_, chunks_, pending_),
       sender_(shared, inode, unsent_, chunks_, pending_, opener_, errors_),
       committer_(shared, inode, chunks_, pending_, sender_, errors_, tasks_, [this] { return open(); }),
+      space_(shared, inode, pending_, coded_, sender_, committer_, tasks_),
       lease_(shared, inode, pending_, changes_, errors_, tasks_),
       write_back_(pending_, shared.write_back_due, tasks_,
                   [this] { return committer_.sync(Committer::Kind::kBackground); }),
       tasks_(shared.world.executor(), shared.world.clock()) {
-  pending_.on_change([this] { kept_.follow(); });
+  pending_.on_change([this] {
+    kept_.follow();
+    space_.follow();
+  });
 }
 
 // The file's attributes identify the cached pages from now on, because the next writer counts generations from 1 again.
@@ -57,7 +63,6 @@ FileWriter::~FileWriter() {
 
 // ---------------------------------------------------------------- coded chunks
 
-// Without the lease, the place of an append is only a guess.
 uint64_t FileWriter::write_offset(std::optional<uint64_t> offset) const {
   return offset.value_or(dirty() ? pending_.size() : inode_.attributes.size);
 }
@@ -143,6 +148,8 @@ Task<Result<FileWriter::Room>> FileWriter::wait_for_room(uint64_t bytes, TimePoi
       wait.end(WaitKind::kMemory);
     }
   }
+  if (durable.failed_with(ErrorCode::kNoSpace)) co_return durable.error();
+  if (committed.failed_with(ErrorCode::kNoSpace)) co_return committed.error();
   if (!durable || !committed) co_return Error(ErrorCode::kIo, "earlier writes were not on disk in time");
   co_return Room{.until_durable = std::move(*durable), .until_committed = std::move(*committed)};
 }
@@ -237,6 +244,7 @@ Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, T
   // Do not wait for memory: a recall may be waiting for these pages, and the kernel keeps them in memory until this
   // returns.
   Room room;
+  (void)space_.try_take(offset, data.size());  // the program's stores cannot be refused any more
   (void)shared_.memory.try_acquire(data.size(), room.until_durable);
   if (shared_.master.memory().enabled() && !shared_.kept_memory.try_acquire(data.size(), room.until_committed))
     write_back_.hurry();
@@ -259,7 +267,7 @@ Task<Result<void>> FileWriter::allocate(uint64_t offset, uint64_t length, bool k
   if (!lock) co_return lock.error();
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
   if (!keep_size) pending_.grow_to(offset + length);
-  range_changed();
+  range_changed(offset);
   reserve({.begin = block_below(offset), .end = block_above(offset + length)});
   if (!keep_size) kept_.add_range(KeptContent::kGrown, 0, offset + length);
   co_return Result<void>();
@@ -278,7 +286,7 @@ Task<Result<bool>> FileWriter::extend(uint64_t size) {
   if (size < pending_.size() || (stays && reserved)) co_return false;
   pending_.grow_to(size);
   sqlite_log_.resized(size);
-  range_changed();
+  range_changed(size);
   if (stays) reserve({.begin = block_above(size), .end = block_below(kMaxFileSizeBytes), .released = true});
   kept_.add_range(KeptContent::kGrown, 0, size);
   co_return true;
@@ -317,7 +325,7 @@ Task<Result<void>> FileWriter::zero(uint64_t offset, uint64_t length, const Stil
     if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
     ExclusiveLease::Writing writing(lease_);
     uint64_t end = std::min(offset + length, pending_.size());
-    range_changed();  // before any co_await, so that a recall waits for this change
+    range_changed(at);  // before any co_await, so that a recall waits for this change
     if (at == offset) reserve({.begin = block_above(offset), .end = block_below(offset + length), .released = true});
     if (at >= end) break;
     kept_.add_range(KeptContent::kZeros, at, end);
@@ -334,10 +342,10 @@ void FileWriter::reserve(CommitOp::Reservation range) {
   kept_.add_range(range.released ? KeptContent::kReleased : KeptContent::kReserved, range.begin, range.end);
 }
 
-void FileWriter::range_changed() {
+void FileWriter::range_changed(uint64_t offset) {
   written_at_ = shared_.world.clock().now();
   changes_.lease_seen();
-  pending_.range_changed(shared_.master.now());
+  pending_.range_changed(offset, shared_.master.now());
   write_back_.plan();
 }
 
@@ -357,7 +365,7 @@ void FileWriter::resume(InheritedWrites inherited) {
     if (kept.what == KeptContent::kData) {
       pending_.written(kept.begin, change.data.size(), mtime);
     } else {
-      pending_.range_changed(mtime);
+      pending_.range_changed(kept.what == KeptContent::kGrown ? kept.end : kept.begin, mtime);
     }
     if (kept.what == KeptContent::kData || kept.what == KeptContent::kZeros) writes.push_back({kept, change.data});
     Semaphore::Permit room;
@@ -385,7 +393,7 @@ Task<void> FileWriter::replay(std::vector<ReplayedWrite> writes) {
 
 Task<void> FileWriter::replay_writes(std::vector<ReplayedWrite> writes) {
   for (ReplayedWrite& write : writes) {
-    while (dirty() && sender_.must_send_before(write.kept.begin, write.data.size())) {
+    while (dirty() && !lacks_space() && sender_.must_send_before(write.kept.begin, write.data.size())) {
       // The sender keeps data that it may send later, and reports the rest to the file's handles.
       Result<void> sent = co_await sender_.send_all(Delivery::kAccepted, shared_.deadline());
       if (!sent) sent = co_await tasks_.sleep_for(kWriteBackRetry);
@@ -493,6 +501,7 @@ std::optional<Payload> FileWriter::read_back(uint64_t offset, uint32_t size) con
 
 Task<void> FileWriter::give_up_lease(bool forget) {
   const LeaseKeeper::Handover handover = shared_.leases.begin_handover(inode_.id());
+  const TimePoint began = shared_.world.clock().now();
   // Do not wait for a commit that has nothing left to make durable, or only changes times: at the master, it may be
   // waiting for the operation that waits for this recall.
   Result<void> synced;
@@ -504,12 +513,14 @@ Task<void> FileWriter::give_up_lease(bool forget) {
   if (dirty() || time_left || pending_.ahead()) synced = co_await committer_.sync(all);
   // Other mounts must see what programs here know to be on disk, and must not find replicas that differ. They wait for
   // this, if necessary until this mount's session has ended. They also wait for data whose chunk is still being opened.
-  while (!synced &&
-         (pending_.has_unreported() || chunks_.unsynced_bytes() > 0 || (dirty() && is_temporary(synced.code())))) {
+  while (!synced && (pending_.has_unreported() || chunks_.unsynced_bytes() > 0 || (lacks_space() && sender_.keeps()) ||
+                     (dirty() && is_temporary(synced.code())))) {
+    if (lacks_space()) limit_wait_for_space(began);
     Result<void> slept = co_await tasks_.sleep_for(kTellAgain);
     if (!slept) break;
     synced = co_await committer_.sync(all);
   }
+  if (!sender_.keeps()) sender_.keep_without_space(true);
   if (!synced && dirty()) {
     discard();  // other mounts write from now on
     sender_.failed(synced.error());
@@ -521,6 +532,14 @@ Task<void> FileWriter::give_up_lease(bool forget) {
   // A commit that sealed the chunks without a time would not tell caches that the content has changed.
   if (forget || time_lost) retire_clean();
   changes_.lease_seen();
+}
+
+void FileWriter::limit_wait_for_space(TimePoint began) {
+  const TimePoint now = shared_.world.clock().now();
+  if (now >= shared_.recalls_give_up_until && now < began + std::min(shared_.patience.timeout(), kRecallWaitMax))
+    return;
+  shared_.recalls_give_up_until = now + kNextRecall;
+  sender_.keep_without_space(false);
 }
 
 std::vector<ReleasedChunk> FileWriter::release_chunks() {
@@ -543,6 +562,26 @@ void FileWriter::lower_lease() {
 
 void FileWriter::retire_clean() {
   if (!dirty()) chunks_.retire_all();
+}
+
+Task<Result<bool>> FileWriter::drop_for_truncation(uint64_t size) {
+  Semaphore::Permit no_commits = co_await committer_.pause();
+  if (!uncommitted()) co_return false;
+  if (pending_.first_changed() < size) co_return Error(ErrorCode::kNoSpace, "data before the new end lacks space");
+  discard();
+  pending_.follow();
+  if (size < pending_.size()) co_return true;
+  // Replicas may have some of the data. The masters hide it for good only if the truncation makes the file shorter.
+  pending_.grow_to(size + 1);
+  range_changed(size);
+  no_commits = {};
+  const Result<void> synced = co_await sync();
+  if (!synced) truncation_failed();
+  co_return synced ? Result<bool>(true) : synced.error();
+}
+
+void FileWriter::truncation_failed() {
+  sender_.failed({ErrorCode::kNoSpace, "data without space was dropped for a truncation, which has failed"});
 }
 
 void FileWriter::truncated(const Attributes& attributes) {

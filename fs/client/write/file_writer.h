@@ -34,7 +34,9 @@
 #include "fs/client/write/pending_attributes.h"
 #include "fs/client/write/sender.h"
 #include "fs/client/write/unsent_writes.h"
+#include "fs/client/write/unsynced_view.h"
 #include "fs/client/write/write_back.h"
+#include "fs/client/write/write_space.h"
 #include "fs/client/write/written_chunks.h"
 
 namespace cairn {
@@ -52,7 +54,10 @@ class FileWriter {
   enum class Change : uint8_t { kWrite, kTruncation };
   Task<Result<Semaphore::Permit>> admit(Change change, RequestId request = 0);
 
-  // ---- coded chunks (CodedChunks). Call these before admit(), and outside the ChangeGate.
+  // ---- free space and coded chunks (CodedChunks). Call these before admit(), and outside the ChangeGate.
+  WriteSpace& space() { return space_; }
+  // Where write() would put the data. Without the lease, the place of an append is only a guess.
+  uint64_t write_offset(std::optional<uint64_t> offset) const;
   // Whether write() or write_pages() must be preceded by decode(). The arguments are as for write().
   bool must_decode(std::optional<uint64_t> offset, uint64_t size);
   Task<Result<void>> decode(std::optional<uint64_t> offset, uint64_t size, RequestId request = 0);
@@ -105,7 +110,7 @@ class FileWriter {
   // Whether a commit will change the masters' attributes of the file. Can still be true after an fsync or fdatasync.
   bool uncommitted() const { return pending_.uncommitted(); }
   uint64_t unsynced_bytes() const { return sender_.unsynced_bytes(); }
-  uint64_t unopened_bytes() const { return sender_.unopened_bytes(); }
+  bool lacks_space() const { return sender_.lacks_space(); }
   // Increases with each change made through this writer, but not with truncated() or replaced().
   uint64_t generation() const { return pending_.generation(); }
   // Adds uncommitted changes to size and times.
@@ -127,12 +132,13 @@ class FileWriter {
   Task<Result<void>> take_lease() { return lease_.take(shared_.deadline()); }
   // See ExclusiveLease for these.
   const ExclusiveLease& lease() const { return lease_; }
+  ExclusiveLease& lease() { return lease_; }
   Task<void> finish_batch() { return lease_.finish_batch(); }
   void handed_over() { lease_.handed_over(); }
   // Call before answering a recall. Commits all written data, or drops it with an error for the handles. Does not
   // change the lease itself. Data that a program has synced, or that some replicas may have, is not dropped after a
-  // timeout: the sync is repeated, if necessary until the session ends. Mapped pages that are written meanwhile need
-  // another call.
+  // timeout: the sync is repeated, if necessary until the session ends. Data that lacks space is dropped after a
+  // timeout. Mapped pages that are written meanwhile need another call.
   // `forget`: another session will write, so retire the chunks. They are sealed only if there is something to commit.
   Task<void> give_up_lease(bool forget);
   // The lease has ended, and another session may write. Returns the chunks that its writer can continue.
@@ -146,6 +152,10 @@ class FileWriter {
 
   // ---- changes of the file by other mounts or the masters (OutsideChanges)
   void moved_elsewhere() { changes_.moved_elsewhere(); }
+  // Before a truncation of a file that lacks_space(). Drops the uncommitted changes if the truncation removes them all,
+  // and returns whether there were any. kNoSpace if some lie before `size`.
+  Task<Result<bool>> drop_for_truncation(uint64_t size);
+  void truncation_failed();  // after such a drop, which is now a loss
   void set_truncating(bool is_in_flight) { pending_.set_truncating(is_in_flight); }
   void truncated(const Attributes& attributes);
   void replaced(const Attributes& attributes, uint64_t first, uint64_t end);
@@ -182,6 +192,7 @@ class FileWriter {
   // [offset, offset + size), if this writer has written all of it, and UnsentWrites or RangeCache still has it. The
   // caller holds a lease.
   std::optional<Payload> read_back(uint64_t offset, uint32_t size) const;
+  UnsyncedView unsynced(uint64_t offset, uint32_t size) const { return {chunks_, unsent_, offset, size}; }
   // Whether some of [offset, offset + size) has been written, but not sent yet. Always true during a replay.
   bool unsent(uint64_t offset, uint64_t size) const { return replaying_ || unsent_.overlaps(offset, offset + size); }
   // The replicas have a newer version of this chunk, or none. Retires it if all its writes are committed, and returns
@@ -227,8 +238,9 @@ class FileWriter {
   Task<Result<void>> write_pages_until(uint64_t offset, Buffer data, TimePoint until);
   // Ends what incremented `writing_pages_`.
   void pages_ended(uint64_t offset, const Result<void>& result);
-  uint64_t write_offset(std::optional<uint64_t> offset) const;
-  void range_changed();
+  void range_changed(uint64_t offset);
+  // For a recall that has waited since `began`: gives up the data that lacks space if that was long enough.
+  void limit_wait_for_space(TimePoint began);
   // Retires all chunks, unless the file is dirty().
   void retire_clean();
 
@@ -255,6 +267,7 @@ class FileWriter {
   OutsideChanges changes_;
   Sender sender_;
   Committer committer_;
+  WriteSpace space_;
   ExclusiveLease lease_;
   WriteBack write_back_;
   TaskGroup tasks_;

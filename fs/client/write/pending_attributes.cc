@@ -32,10 +32,11 @@ void PendingAttributes::grow_to(uint64_t size) {
 void PendingAttributes::written(uint64_t offset, uint64_t length, FileTime now) {
   size_ = std::max(size_, offset + length);
   bytes_ += length;
-  range_changed(now);
+  range_changed(offset, now);
 }
 
-void PendingAttributes::range_changed(FileTime now) {
+void PendingAttributes::range_changed(uint64_t offset, FileTime now) {
+  first_changed_ = std::min(first_changed_, offset);
   mtime_ = now;
   mtime_was_set_ = false;
   ++generation_;
@@ -69,6 +70,11 @@ void PendingAttributes::set_time(FileTime time) {
 
 // ---------------------------------------------------------------- commits
 
+void PendingAttributes::sync_begins() {
+  truncated_to_ = UINT64_MAX;
+  first_in_sync_ = std::min(first_in_sync_, std::exchange(first_changed_, UINT64_MAX));
+}
+
 void PendingAttributes::accepted(const CommitOp& op, const Attributes& answer) {
   // A range that has grown since is reported again.
   auto [end_of_told, left] = std::ranges::mismatch(op.reservations, reservations_);
@@ -83,6 +89,7 @@ void PendingAttributes::committed(const State& state) {
   unreported_.reset();
   bytes_ -= std::min(bytes_, state.bytes);
   committed_generation_ = state.generation;
+  first_in_sync_ = UINT64_MAX;
   changed();
 }
 
@@ -129,6 +136,7 @@ void PendingAttributes::replaced(const Attributes& now) {
 
 void PendingAttributes::discard() {
   dirty_ = ahead_ = false;
+  first_changed_ = first_in_sync_ = UINT64_MAX;
   unreported_.reset();
   mtime_.reset();
   bytes_ = 0;

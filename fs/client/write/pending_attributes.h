@@ -41,11 +41,13 @@ class PendingAttributes {
   uint64_t committed_generation() const { return committed_generation_; }  // the last one that a commit has reported
   // Attributes::data_change of the content that the open chunks belong to.
   uint64_t content() const { return content_; }
+  // No uncommitted change affects the file's content or reservations before this offset.
+  uint64_t first_changed() const { return std::min(first_changed_, first_in_sync_); }
   void overlay(Attributes& attributes, FileTime now) const;
 
   // ---- changes by this mount. `now`: the masters' time
   void written(uint64_t offset, uint64_t length, FileTime now);
-  void range_changed(FileTime now);  // the size has changed, or a range reads as zeros
+  void range_changed(uint64_t offset, FileTime now);  // the size has changed, or a range reads as zeros
   void chunk_trimmed();              // a chunk needs a commit, although the content is the same
   void grow_to(uint64_t size);       // a program has set the size, with ftruncate or fallocate
   // `range`: whole blocks that the masters count for the file from the next commit on, or (if released) no longer
@@ -66,7 +68,7 @@ class PendingAttributes {
   State state() const {
     return {.size = size_, .mtime = mtime_, .bytes = bytes_, .generation = generation_, .cuts = cuts_};
   }
-  void sync_begins() { truncated_to_ = UINT64_MAX; }
+  void sync_begins();
   // The size that a commit of `state` may report. Data past a truncation since the sync began is not on disk yet.
   uint64_t size_to_commit(const State& state) const {
     return std::min({state.size, is_truncating_ ? known_.size : size_, truncated_to_});
@@ -133,6 +135,8 @@ class PendingAttributes {
   uint64_t grown_to_ = 0;  // by grow_to(), since the size was last taken from the masters
   uint64_t cuts_ = 0;
   uint64_t truncated_to_ = UINT64_MAX;  // the lowest size since sync_begins()
+  uint64_t first_changed_ = UINT64_MAX;  // since sync_begins()
+  uint64_t first_in_sync_ = UINT64_MAX;  // before that
   uint64_t content_;
   bool dirty_ = false;
   bool ahead_ = false;

@@ -43,13 +43,15 @@ Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit
   if (offset % kChunkSizeBytes + data.size() > kChunkSizeBytes) known.clear();
   WriteErrors::Moment began = errors_.now();
   const uint64_t cuts = pending_.cuts();
+  const bool has_memory = room.units() > 0;  // which limits the kept data
   while (!data.empty()) {
     uint64_t in_chunk = kChunkSizeBytes - offset % kChunkSizeBytes;
     size_t size = static_cast<size_t>(std::min<uint64_t>(data.size(), in_chunk));
     Buffer piece = data.slice(0, size);
     data = data.slice(size, data.size() - size);
     Result<void> sent;
-    if (must_send_before(offset, size)) sent = co_await send_all(Delivery::kAccepted, until);
+    if (must_send_before(offset, size))
+      sent = co_await (has_memory ? send_or_keep(until) : send_all(Delivery::kAccepted, until));
     if (sent && errors_.session_ended_since(began)) co_return errors_.last();  // the lease has ended, too
     if (sent && pending_.cuts() != cuts) co_return errors_.last();             // `offset` may be past the new end
     if (!sent) co_return sent;
@@ -59,7 +61,7 @@ Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit
     // If an fsync follows the first full message, both share their round trips.
     const bool first = unsent_.bytes() == kUnsentBytesMax && enough == kUnsentBytesMax && chunks_.unsynced_bytes() == 0;
     bool send_now = (unsent_.bytes() >= enough && !first) || offset % kChunkSizeBytes == 0;
-    if (send_now) sent = co_await send_all(Delivery::kAccepted, until);
+    if (send_now) sent = co_await send_or_keep(until);
     if (!sent) co_return sent;
   }
   co_return Result<void>();
@@ -71,13 +73,11 @@ bool Sender::must_send_before(uint64_t offset, uint64_t size) const {
          opens_too_many(chunk_index(offset));
 }
 
-uint64_t Sender::unopened_bytes() const {
-  const uint64_t size = inode_.attributes.size;
-  uint64_t bytes = 0;
-  for (const uint64_t index : unsent_.chunks()) {
-    if (!chunks_.contains(index)) bytes += std::min(size - std::min(size, index * kChunkSizeBytes), kChunkSizeBytes);
-  }
-  return bytes;
+Task<Result<void>> Sender::send_or_keep(TimePoint until) {
+  if (lacks_space()) co_return Result<void>();  // WriteBack tries again
+  const WriteErrors::Moment began = errors_.now();
+  const Result<void> sent = co_await send_all(Delivery::kAccepted, until);
+  co_return sent.failed_with(ErrorCode::kNoSpace) && !errors_.any_since(began) ? Result<void>() : sent;
 }
 
 bool Sender::opens_too_many(uint64_t index) const {
@@ -168,12 +168,14 @@ Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, TimePoi
   const WrittenChunk* chunk = chunks_.find(index);
   bool let_go = writer && (!chunk || chunk->writer != *writer);
   if (let_go) co_return Result<void>();  // retired meanwhile: send_all() opens it again
-  const bool may_come_back = writer ? !(*writer)->broken() : is_temporary(writer.code());
+  const bool is_full = room.failed_with(ErrorCode::kNoSpace);
+  const bool may_come_back = writer ? !(*writer)->broken() : is_temporary(writer.code()) || (is_full && keeps_);
   if (!writer && chunks_.broken()) {  // another chunk is broken: this data can still be written
     failed(writer.error());
     co_return writer.error();
   }
-  // No master leads, or too few chunkservers are up. The data stays here, and is written when they are back.
+  // No master leads, or too few chunkservers are up or have space. The data stays here, and is written later.
+  if (is_full && may_come_back) lacks_space_ = true;
   if (!room && may_come_back) co_return room;
   std::vector<WriteRange> ranges = unsent_.take_chunk(index);
   if (!room) {  // final: this data can never be written
@@ -238,7 +240,10 @@ Task<Result<void>> Sender::flush(TimePoint until) {
     if (accepted || truncated) continue;
     if (shared_.patience.is_abandoned(until)) co_return accepted;  // the other handles go on waiting
     Outcome outcome = errors_.outcome(accepted, std::nullopt, began);
-    if (outcome.kind == Outcome::Kind::kKept && is_temporary(outcome.error.code) && !chunks_.broken()) {
+    const bool is_kept = outcome.kind == Outcome::Kind::kKept && !chunks_.broken();
+    if (is_kept && outcome.error.code == ErrorCode::kNoSpace) {
+      lacks_space_ = true;
+    } else if (is_kept && is_temporary(outcome.error.code)) {
       delayed(outcome.error);
     } else if (outcome.kind != Outcome::Kind::kTold) {
       failed(outcome.error);
@@ -246,6 +251,12 @@ Task<Result<void>> Sender::flush(TimePoint until) {
     co_return outcome.result();
   }
   co_return Result<void>();
+}
+
+void Sender::keep_without_space(bool keeps) {
+  keeps_ = keeps;
+  for (const auto& [index, chunk] : chunks_.all())
+    chunk.writer->keep_without_space(keeps);
 }
 
 // ---------------------------------------------------------------- losses
@@ -288,6 +299,7 @@ void Sender::delayed(Error error) {
 
 void Sender::discard() {
   shared_.ranges.forget(inode_.id());
+  lacks_space_ = false;
   unsent_.clear();
   chunks_.retire_all();
   chunks_.forget_released();

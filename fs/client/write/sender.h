@@ -33,7 +33,7 @@ class Sender {
   // Collects data. Sends everything at 1 MiB (less on a slow link), at the end of a chunk, and if must_send_before().
   // The first MiB after a sync waits for the next write.
   // `room`: the permit for its memory. `collected` gets each piece with its offset and checksums, before it is sent.
-  // `known`: the checksums of `data`, if the caller has them.
+  // `known`: the checksums of `data`, if the caller has them. With `room`, a lack of space does not fail the write.
   using Collected = std::function<void(uint64_t, const Buffer&, const PieceChecksums&)>;
   Task<Result<void>> write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until,
                            const Collected& collected = {}, PieceChecksums known = {});
@@ -45,14 +45,20 @@ class Sender {
   // up to which the range is done. If chunks may be coded, it stops after such holes, so that the caller can decode.
   Task<Result<uint64_t>> zero_next(uint64_t begin, uint64_t end, TimePoint until);
   // Sends everything that was collected, chunk by chunk. Data that cannot be sent yet is kept for another
-  // attempt. If a chunk cannot be opened and the error is not is_temporary(), its data is dropped (failed()).
+  // attempt. If a chunk cannot be opened, and neither space nor servers would help, its data is dropped (failed()).
   Task<Result<void>> send_all(Delivery delivery, TimePoint until);
   // Takes the lock, sends everything, and waits until all replicas have accepted it. If this last wait times out, the
   // file's handles get the error too, but the data is kept.
   Task<Result<void>> flush(TimePoint until);
   uint64_t unsynced_bytes() const { return unsent_.bytes() + chunks_.unsynced_bytes(); }
-  // The size of the existing chunks that must still be opened for unsent data. Opening a cold chunk makes new copies.
-  uint64_t unopened_bytes() const;
+
+  // ---- full chunkservers. Accepted data is kept, and sent again, as in an outage.
+  // Whether the last attempt to store the file's data has failed for lack of space.
+  bool lacks_space() const { return lacks_space_ && pending_.uncommitted(); }
+  void set_lacks_space(bool lacks) { lacks_space_ = lacks; }
+  // False: the next attempts give such data up (failed()).
+  void keep_without_space(bool keeps);
+  bool keeps() const { return keeps_; }
 
   // ---- losses
   // Reports an error to the file's handles, and drops broken chunks. If they had made the file longer, it ends before
@@ -67,6 +73,8 @@ class Sender {
   // Whether too many chunks must still be opened for unsent data, together with this one. A recall of the lease waits
   // for that.
   bool opens_too_many(uint64_t index) const;
+  // Like send_all(), but succeeds if the data lacks space, and is kept.
+  Task<Result<void>> send_or_keep(TimePoint until);
   Task<void> open_in_parallel(TimePoint until);
   Task<void> open_existing(uint64_t index, TimePoint until);
   Task<Result<void>> send_chunk(uint64_t index, Delivery delivery, TimePoint until);
@@ -85,6 +93,8 @@ class Sender {
   ChunkOpener& opener_;
   WriteErrors& errors_;
   Mutex mutex_;
+  bool lacks_space_ = false;
+  bool keeps_ = true;
   std::vector<uint64_t> torn_pages_;  // partly written, for RangeCache: the kernel does not cache these
 };
 

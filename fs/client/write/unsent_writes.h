@@ -23,6 +23,11 @@ class UnsentWrites {
   void put(uint64_t offset, Buffer data, Semaphore::Permit memory, PieceChecksums checksums = {});
   // The data in [offset, offset + size); no value if some of it is not here.
   std::optional<Payload> read(uint64_t offset, uint64_t size) const;
+  // Calls `use` with the offset and the data of each piece.
+  void for_each(auto use) const {
+    for (const auto& [offset, piece] : pieces_)
+      use(offset, piece.data);
+  }
   void drop(uint64_t begin, uint64_t end);
   // Removes and returns the data for the chunk at `index`: in ascending order, and in as few ranges as possible.
   std::vector<WriteRange> take_chunk(uint64_t index);

@@ -12,6 +12,7 @@
 #include "fs/client/master/journal.h"
 #include "fs/client/master/lease_keeper.h"
 #include "fs/client/master/master_link.h"
+#include "fs/client/master/space_shares.h"
 #include "fs/client/state/effects.h"
 #include "fs/client/write/write_brake.h"
 #include "fs/client/write/write_threads.h"
@@ -23,6 +24,7 @@ struct WriterShared {
   MasterLink& master;
   ServerPool& servers;
   GrantPool& grants;
+  SpaceShares& shares;
   LeaseKeeper& leases;
   Journal& journal;
   Semaphore& memory;  // bytes that are not yet durable
@@ -40,6 +42,8 @@ struct WriterShared {
   std::function<void(InodeId, ErrorCode cause)> lost;
   WriteBrake brake{world};
   TimePoint write_back_due{};  // for WriteBack
+  // Until then, recalls do not wait for space, because one has just done so in vain. So `rm -r` waits only once.
+  TimePoint recalls_give_up_until{};
   WriteThreads threads{world};
 
   TimePoint deadline(RequestId request = 0) const { return patience.deadline(request); }

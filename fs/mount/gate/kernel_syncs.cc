@@ -68,6 +68,7 @@ void KernelSyncs::connect(FileSystem& file_system, FuseSession& session) {
   wait_.begin({.backlog = [&file_system] { return file_system.backlog(); },
                .take_pages = [&session] { return session.take_written_pages(); },
                .sync = [&file_system] { return file_system.sync_all(kNever); }});
+  if (gate_) gate_->skip_reported_losses();
   session.before_unmount([this] { return wait_at_unmount(); });
   session.before_changes_return([this] {
     if (gate_) gate_->before_answer();

@@ -22,6 +22,10 @@ class SyncGate {
   SyncGate(World& world, std::unique_ptr<GateDevice> device, DurableWait& wait, std::function<void()> aborted);
 
   const GateDevice& device() const { return *device_; }
+  // Call it before the first request. A clean gate has reported the losses of the previous process.
+  void skip_reported_losses() {
+    if (!device_->is_dirty() && device_->waiting_write() == 0) losses_reported_ = wait_.backlog().losses;
+  }
   // Call it before answering a request that may have changed something.
   void before_answer();
   // Call it after DurableWait::end(). Leaves no dirty page behind, for which the kernel would log an error.

@@ -160,7 +160,7 @@ uint64_t Balancer::storable_when_level(std::span<const ServerView* const> server
   if (counted.size() <= goal.servers_needed()) return 0;  // each chunk is on all of them
   const std::vector<uint64_t> free_bytes = levelled(counted);
   for (size_t i = 0; i < rooms.size(); ++i)
-    rooms[i].bytes = free_bytes[i] < kLeastRoomBytes ? 0 : free_bytes[i];
+    rooms[i].bytes = above_margin(free_bytes[i]);
   return storable_bytes(std::move(rooms), goal, min_copies);
 }
 

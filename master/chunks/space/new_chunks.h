@@ -23,6 +23,8 @@ class NewChunks {
   // Call this when a writer finds no space. True if some is being freed, or may return with a chunkserver: the writer
   // should try again after pause(). `min_copies`: the writer's.
   bool room_comes(uint8_t min_copies);
+  // Likewise, if the caller has judged when the writer can go on.
+  bool room_comes(Writable when);
   // The answer to a writer that could not open or decode this chunk of a file: `error`, room_is_being_freed(), or
   // the error of check_worth_waiting().
   Task<Error> refuse(Error error, SessionId writer, InodeId inode, uint64_t index);
@@ -39,7 +41,6 @@ class NewChunks {
   uint8_t unmet_min_copies() const;
 
  private:
-  bool room_comes(Writable when);
   Result<void> place_now(GrantChunksOp& op, ChooseRequest (*need)(uint32_t min_copies));
 
   ChunkRoom& room_;

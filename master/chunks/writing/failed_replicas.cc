@@ -81,6 +81,7 @@ Task<Result<OpenChunkReply>> FailedReplicas::replace_now(ReplicaFailedRequest re
     new_chunks_.note_refusal(request.session, *found);
   if (raised.failed_with(ErrorCode::kNoSpace)) {
     if (new_chunks_.room_comes(found->min_copies)) co_return room_is_being_freed();
+    if (request.keeps_data) co_return OpenChunkReply{.grant = {}, .lacks_space = true};
     // The writer will give up its unwritten data. Some replicas may have accepted a part of it, but not on disk. Make
     // the replicas equal before the writer gets the error: what is read after its next fsync must be the same on every
     // replica, and survive a power failure. Until this succeeds, the writer keeps asking.

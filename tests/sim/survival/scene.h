@@ -17,9 +17,11 @@
 
 namespace cairn::survival {
 
-// The free space with which a chunkserver certainly gets new chunks: the manual's 4 MiB, and some for the next writes.
-inline constexpr uint64_t kSpaceForWriters = 5 * kMiB;
-// The manual calls a chunkserver full if it has no space for a whole chunk.
+// The manual says that `df` and writers leave out this much of each chunkserver.
+inline constexpr uint64_t kSpaceLeftOut = 64 * kMiB;
+// The free space with which a chunkserver certainly takes the next writes.
+inline constexpr uint64_t kSpaceForWriters = kSpaceLeftOut + 5 * kMiB;
+// With this free space, a chunkserver certainly takes a whole chunk.
 inline constexpr uint64_t kSpaceIfNotFull = kChunkSizeBytes + kMiB;
 
 struct Scene {

@@ -129,8 +129,8 @@ void Beliefs::believe_df() {
 // Chunkservers with all the promised space take one copy each, so only the others share the unused space.
 void Beliefs::fill(InodeId directory, uint64_t promised_bytes, const std::string& after) {
   const size_t copies = scene_.min_copies_of(directory);
-  const size_t roomy = std::min(scene_.takers(promised_bytes).size(), copies - 1);
-  const uint64_t unused_bytes = kUnusedBytes * (scene_.takers(kUnusedBytes).size() - roomy) / (copies - roomy);
+  const size_t roomy = std::min(scene_.takers(kSpaceLeftOut + promised_bytes).size(), copies - 1);
+  const uint64_t unused_bytes = kUnusedBytes * (scene_.takers(kSpaceLeftOut).size() - roomy) / (copies - roomy);
   const uint64_t count = (promised_bytes - std::min(promised_bytes, unused_bytes)) * 2 / 3 / kMiB;
   std::set<InodeId> files;
   while (scene_.ok() && files.size() < count) {

@@ -96,7 +96,7 @@ void Operator::handicap(size_t server, Handicap handicap) {
       scene_.servers.stop({server});
       return history_.start_later({server});
     case Handicap::kSmall:
-      return shrink((7 + scene_.random->below(12)) * kMiB);
+      return shrink(kSpaceLeftOut + (7 + scene_.random->below(12)) * kMiB);
     case Handicap::kNearlyFull:
       return shrink(90 * kMiB);
   }

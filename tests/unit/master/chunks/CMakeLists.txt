@@ -14,6 +14,7 @@ cairn_test(master_chunks_test
     writing/idle_chunks_test.cc
     old_metadata_test.cc
     space/placement_test.cc
+    space/promised_space_test.cc
     writing/raises_test.cc
     servers/reach_watch_test.cc
     writing/recovery_list_test.cc

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "master/placement/choose.h"
 #include "tests/unit/master/chunks/sim_server.h"
 
 namespace cairn {
@@ -166,7 +167,7 @@ TEST(Df, TheSizeIsNeverBelowTheFreeSpace) {
   ASSERT_TRUE(servers.client.ask(maintenance));
   servers.run_for(5s);
   const StatFsReply space = servers.client.ask(StatFsRequest{.inode = kRootInode}).value();
-  EXPECT_EQ(space.free_bytes, 200 * kGiB);
+  EXPECT_EQ(space.free_bytes, 2 * (100 * kGiB - kMarginBytes));
   EXPECT_EQ(space.total_bytes, space.free_bytes);
 }
 
