@@ -102,6 +102,7 @@ cairn_library(client
     write/unsynced_view.cc
     write/write_back.cc
     write/write_brake.cc
+    write/write_replay.cc
     write/write_space.cc
     write/write_threads.cc
     write/written_chunks.cc

@@ -36,6 +36,7 @@
 #include "fs/client/write/unsent_writes.h"
 #include "fs/client/write/unsynced_view.h"
 #include "fs/client/write/write_back.h"
+#include "fs/client/write/write_replay.h"
 #include "fs/client/write/write_space.h"
 #include "fs/client/write/written_chunks.h"
 
@@ -194,7 +195,9 @@ class FileWriter {
   std::optional<Payload> read_back(uint64_t offset, uint32_t size) const;
   UnsyncedView unsynced(uint64_t offset, uint32_t size) const { return {chunks_, unsent_, offset, size}; }
   // Whether some of [offset, offset + size) has been written, but not sent yet. Always true during a replay.
-  bool unsent(uint64_t offset, uint64_t size) const { return replaying_ || unsent_.overlaps(offset, offset + size); }
+  bool unsent(uint64_t offset, uint64_t size) const {
+    return replay_.is_running() || unsent_.overlaps(offset, offset + size);
+  }
   // The replicas have a newer version of this chunk, or none. Retires it if all its writes are committed, and returns
   // whether it did.
   bool superseded(uint64_t index) { return chunks_.retire_if_committed(index); }
@@ -225,15 +228,6 @@ class FileWriter {
   Task<Result<Room>> wait_for_room(uint64_t bytes, TimePoint until);
   Task<Result<void>> write_locked(uint64_t offset, Buffer data, Room room, RequestId request, TimePoint until,
                                   PieceChecksums known = {});
-  struct ReplayedWrite {
-    KeptContent kept;  // kData or kZeros
-    Buffer data;
-  };
-  Task<void> replay(std::vector<ReplayedWrite> writes);
-  // Needs the Sender's lock, and `pending_` must already count these changes. Returns when the Sender has them all, or
-  // when the file's data was dropped. Waits as long as necessary for masters and chunkservers.
-  Task<void> replay_writes(std::vector<ReplayedWrite> writes);
-  Task<void> replay_zeros(KeptContent range);
   void reserve(CommitOp::Reservation range);
   Task<Result<void>> write_pages_until(uint64_t offset, Buffer data, TimePoint until);
   // Ends what incremented `writing_pages_`.
@@ -257,7 +251,6 @@ class FileWriter {
   uint32_t handles_ = 0;        // open for writing
   uint32_t writing_pages_ = 0;  // calls of write_pages() and decode_for_pages() in progress
   bool pages_unseen_ = false;   // some were written without the lease: other mounts may still have old ones
-  bool replaying_ = false;      // data of the previous process is not all collected yet
   bool has_sealed_for_close_ = false;
   uint32_t waiting_for_link_ = 0;
   TimePoint written_at_;        // time of the last change
@@ -269,6 +262,7 @@ class FileWriter {
   Committer committer_;
   WriteSpace space_;
   ExclusiveLease lease_;
+  WriteReplay replay_;
   WriteBack write_back_;
   TaskGroup tasks_;
 };
