@@ -230,9 +230,7 @@ void Overview::add_obstacles_to_writing(std::vector<Warning>& out) const {
   }
   const uint8_t min_copies = needed_for_writing();
   const ClusterView view = room_.servers.view();
-  ChooseRequest need = whole_chunk(min_copies);
-  need.room_bytes = kMarginBytes + kLeastRoomBytes;  // writers stop just above the margin
-  const Writability found = can_write(view, need);
+  const Writability found = can_write(view, new_data(min_copies));
   if (!found) out.push_back(why_unwritable(found, alive, min_copies));
   // An administrator who drains a server, announces its maintenance or raises min_copies has chosen to do without it.
   if (found && found.with_room == std::min(min_copies, cluster.default_min_copies)) {

@@ -29,8 +29,7 @@ struct ChooseRequest {
 bool has_room(const ServerView& server, const ChooseRequest& request);
 
 inline constexpr uint64_t kLeastRoomBytes = 4 * kMiB;  // the expected size of a new chunk
-// Writers try whole_chunk() first, and every promise that new data can be written rests on it. Most files are smaller,
-// so their last resort is short_chunk().
+// A new chunk tries whole_chunk() first. Most files are smaller, so its last resort is short_chunk().
 inline ChooseRequest whole_chunk(uint32_t min_copies) {
   return {.count = std::max(min_copies, 1U), .count_min = std::max(min_copies, 1U)};
 }
@@ -43,6 +42,11 @@ inline ChooseRequest short_chunk(uint32_t min_copies) {
 inline constexpr uint64_t kMarginBytes = kChunkSizeBytes;
 inline uint64_t above_margin(uint64_t free_bytes, uint64_t margin_bytes = kMarginBytes) {
   return free_bytes - std::min(free_bytes, margin_bytes);
+}
+// Writers stop just above the margin. Every promise that new data can be written rests on new_data().
+inline constexpr uint64_t kFullBelowBytes = kMarginBytes + kLeastRoomBytes;
+inline ChooseRequest new_data(uint32_t min_copies) {
+  return {.count = std::max(min_copies, 1U), .count_min = std::max(min_copies, 1U), .room_bytes = kFullBelowBytes};
 }
 
 enum class Writable : uint8_t {

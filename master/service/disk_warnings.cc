@@ -131,7 +131,7 @@ std::vector<Warning> disk_warnings(const std::vector<ServerStatus>& servers) {
     const bool has_disks = space.total_bytes > 0;
     if (!server.alive || (!has_disks && space.stores_failed == 0 && space.disks.empty())) continue;  // no report yet
     ++alive;
-    if (above_margin(space.free_bytes) < kLeastRoomBytes) {
+    if (space.free_bytes < kFullBelowBytes) {
       if (has_disks) full.push_back(&server);
     } else if (space.free_bytes < space.total_bytes / 10) {
       nearly.push_back(&server);

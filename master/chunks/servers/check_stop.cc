@@ -80,7 +80,7 @@ Servers servers_without(const ServerTable& table, const std::vector<ServerId>& a
   return {ClusterView(std::move(before)), ClusterView(std::move(after)), std::move(stopping), std::move(unconfirmed)};
 }
 
-uint32_t takers_in(const ClusterView& view, const ChooseRequest& need = whole_chunk(1)) {
+uint32_t takers_in(const ClusterView& view, const ChooseRequest& need = new_data(1)) {
   return static_cast<uint32_t>(can_write(view, need).takers.size());
 }
 
@@ -202,7 +202,7 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
   const StopAnswers answers = co_await ask_all_to_confirm(&room, request.servers);
   const Servers servers = servers_without(room.servers, request.servers, answers);
   // If only full servers stop, writers must keep their last resort.
-  const ChooseRequest need = takers_in(servers.after) < takers_in(servers.before) ? whole_chunk(1) : short_chunk(1);
+  const ChooseRequest need = takers_in(servers.after) < takers_in(servers.before) ? new_data(1) : short_chunk(1);
   CheckStopReply reply;
   reply.unconfirmed = servers.unconfirmed;
   reply.takers_left = takers_in(servers.after, need);
@@ -226,7 +226,7 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
         std::ranges::copy_if(*arriving, std::back_inserter(*entries), [&](const ChunkEntry& entry) {
           return entry.id > after && (reply.last || entry.id <= reply.next);
         });
-        const Writability left = can_write(servers.after, whole_chunk(1));
+        const Writability left = can_write(servers.after, new_data(1));
         for (const ChunkEntry& entry : *entries)
           judge(machine, entry, servers, left, request, reply);
         if (!reply.last || !inodes_matter || reply.unreadable + reply.unwritable > 0) return reply;

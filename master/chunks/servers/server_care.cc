@@ -72,7 +72,7 @@ std::string what_hinders(const ServerTable& servers, ServerId leaving, Goal goal
 
 // A maintenance outlasts the return of its server, so those of a rolling reboot can add up.
 std::string what_hinders_writers(const ClusterView& view, uint8_t min_copies) {
-  const Writability found = can_write(view, whole_chunk(min_copies));
+  const Writability found = can_write(view, new_data(min_copies));
   if (found) return {};
   return fmt::format(
       "files with min_copies {} cannot be written now, because {} chunkservers accept new chunks; "

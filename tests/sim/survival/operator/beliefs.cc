@@ -43,7 +43,7 @@ void Beliefs::believe_status() {
   if (says_cannot_write(*status)) {
     scene_.count("status: cannot write");
     Numbers takers = known_takers(*status);
-    std::erase_if(takers, [this](size_t server) { return scene_.servers.space(server).free_bytes < kSpaceIfNotFull; });
+    std::erase_if(takers, [this](size_t server) { return scene_.servers.space(server).free_bytes < kSpaceForWriters; });
     if (takers.size() >= scene_.files.highest_min_copies())
       scene_.fail("the status warns that data cannot be written, but " + loss_of(takers).text() + " take it");
     return;
