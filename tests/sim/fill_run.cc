@@ -1,7 +1,7 @@
 #include "tests/sim/fill_run.h"
 
 #include <algorithm>
-#include <fmt/core.h>
+#include <fmt/ranges.h>
 #include <functional>
 #include <list>
 #include <string>
@@ -259,15 +259,16 @@ class FillRun {
     compare(file, offset, read);
   }
 
-  // Otherwise the margins would hide that the leader promises too much.
+  // Otherwise the margins would hide that the leader promises too much. It promises two copies, and an open chunk may
+  // use the margin of one disk while another one has space.
   void check_margins() {
     std::vector<uint64_t> free_bytes;
     simulator().run_for(5s);
     for (size_t i = 0; i < cluster_.servers(); ++i)
       free_bytes.push_back(disk(i).free_bytes);
     std::ranges::sort(free_bytes, std::greater<>());
-    if (free_bytes[1] + kDeadBytesMax < kReserveBytes + kMarginBytes)
-      fail(fmt::format("writers have used the margins: the second emptiest disk has {} bytes free", free_bytes[1]));
+    if ((free_bytes[0] + free_bytes[1]) / 2 + kDeadBytesMax < kReserveBytes + kMarginBytes)
+      fail(fmt::format("writers have used the margins: the disks have {} bytes free", fmt::join(free_bytes, ", ")));
   }
 
   void check_files() {

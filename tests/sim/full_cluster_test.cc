@@ -152,6 +152,50 @@ TEST_F(FullCluster, AReservationCanTakeTheShareOfItsMount) {
   EXPECT_EQ(code_of(cluster.run<Result<void>>(0, reserve, 10s)), ErrorCode{});
 }
 
+class Reservation : public FullCluster {
+ protected:
+  // Writes `before` bytes, and then reserves as much behind them.
+  void write_and_reserve(uint64_t before) {
+    ASSERT_TRUE(cluster_.start());
+    file_ = cluster_.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "file"); })->value();
+    for (uint64_t at = 0; at < before; at += kPiece) {
+      const auto write = [&](FS& fs) { return fs.write(file_.handle, at, Buffer::copy_of(content_at(at, kPiece))); };
+      ASSERT_EQ(code_of(cluster_.run<Result<void>>(0, write)), ErrorCode{});
+    }
+    const auto reserve = [&](FS& fs) {
+      return fs.change_range(file_.handle, FS::RangeChange::kAllocate, before, before, true, {});
+    };
+    ASSERT_EQ(code_of(cluster_.run<Result<void>>(0, reserve)), ErrorCode{});
+    ASSERT_EQ(write_synced(0, 0), ErrorCode{});
+  }
+  ErrorCode write_synced(uint64_t offset, size_t bytes) {
+    const auto write = [&](FS& fs) { return write_synced_at(fs, file_.handle, offset, bytes); };
+    return code_of(cluster_.run<Result<void>>(0, write));
+  }
+
+  static constexpr uint64_t kPiece = 256 * kKiB;
+  SimCluster cluster_{4, {.server = small_disks(3, 0).server, .client = {.clone_min_bytes = 1}}};
+  OpenFile file_;
+};
+
+TEST_F(Reservation, EarlierDataDoesNotUseItUp) {
+  ASSERT_NO_FATAL_FAILURE(write_and_reserve(2 * kMiB));
+  EXPECT_EQ(cluster_.master_server()->machine().counters().reserved_bytes, 2 * kMiB);
+}
+
+// Found by simulation seed 7100036 with --fill.
+TEST_F(Reservation, CanBeWrittenAfterTheFileWasCopied) {
+  ASSERT_NO_FATAL_FAILURE(write_and_reserve(kMiB));
+  const OpenFile copy = cluster_.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "copy"); })->value();
+  const auto copy_all = [&](FS& fs) { return fs.copy_range(file_.handle, 0, copy.handle, 0, kMiB, {}); };
+  ASSERT_EQ(cluster_.run<Result<uint64_t>>(0, copy_all)->value_or(0), kMiB);
+  for (size_t server = 0; server < cluster_.servers(); ++server)
+    leave(cluster_, server, kMarginBytes / 2);  // the open segment has almost the other half
+  cluster_.simulator().run_for(15s);
+  EXPECT_EQ(write_synced(0, kMiB), ErrorCode::kNoSpace);
+  EXPECT_EQ(write_synced(kMiB, kMiB), ErrorCode{});
+}
+
 TEST_F(FullCluster, AWriterFasterThanRebalancingWaitsForIt) {
   if (only_samples()) GTEST_SKIP() << "the next case waits for the rebalancing of smaller disks";
   SimCluster cluster(2, small_disks(4, 512 * kMiB));  // with about one seed in six, a writer gets ENOSPC

@@ -8,6 +8,10 @@
 
 namespace cairn {
 
+namespace {
+constexpr uint64_t kUnreservedBytesMax = kMiB;  // the margins absorb such errors
+}  // namespace
+
 WriteSpace::WriteSpace(WriterShared& shared, const Inode& inode, const PendingAttributes& pending,
                        const CodedChunks& coded, const Sender& sender, Committer& committer, TaskGroup& tasks)
     : shared_(shared),
@@ -34,17 +38,28 @@ std::optional<WriteSpace::Taken> WriteSpace::try_take(uint64_t offset, uint64_t 
   if (turn_.free() == 0 || sender_.lacks_space() || coded_.must_decode(offset, size)) return std::nullopt;
   const SpaceNeed need = need_of_write(offset, size);
   std::optional<Taken> taken = shared_.shares.try_take(need.goal, need.min_copies, need.bytes);
-  if (taken) last_end_ = offset + size;
+  if (taken) note_write(offset, size);
   return taken;
+}
+
+void WriteSpace::note_write(uint64_t offset, uint64_t size) {
+  last_end_ = offset + size;
+  if (offset + size > reserved_end_) unreserved_bytes_ += size;
 }
 
 Task<Result<WriteSpace::Taken>> WriteSpace::take(uint64_t offset, uint64_t size, RequestId request) {
   const SpaceNeed need = need_of_write(offset, size);
-  last_end_ = offset + size;
+  note_write(offset, size);
   return wait_for(need, request);
 }
 
 Task<Result<WriteSpace::Taken>> WriteSpace::take_for_reservation(uint64_t offset, uint64_t length, uint64_t bytes) {
+  // The masters assume that the data of a commit fills its reservations (count_reserved()).
+  if (std::exchange(unreserved_bytes_, 0) > kUnreservedBytesMax && pending_.uncommitted()) {
+    const Result<void> committed = co_await committer_.sync(Committer::Kind::kAll);
+    if (!committed) co_return committed.error();
+  }
+  reserved_end_ = std::max(reserved_end_, offset + length);
   SpaceNeed need = need_of_write(offset, length);
   need.bytes = bytes;
   need.reserves = true;

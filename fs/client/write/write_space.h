@@ -40,6 +40,7 @@ class WriteSpace {
 
  private:
   SpaceNeed need_of_write(uint64_t offset, uint64_t size) const;
+  void note_write(uint64_t offset, uint64_t size);
   Task<Result<Taken>> wait_for(SpaceNeed need, RequestId request);
 
   WriterShared& shared_;
@@ -51,6 +52,8 @@ class WriteSpace {
   TaskGroup& tasks_;
   Mutex turn_;
   std::optional<uint64_t> last_end_;  // of the last write
+  uint64_t reserved_end_ = 0;         // of this writer's reservations
+  uint64_t unreserved_bytes_ = 0;     // written past that end, since the last reservation
   Taken reserved_;
 };
 

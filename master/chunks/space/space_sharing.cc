@@ -34,10 +34,13 @@ bool is_reserved(const InodeRecord& file, const SpaceNeed& need) {
   });
 }
 
+uint64_t end_of_data(const FileChunk& part) {
+  return part.index * kChunkSizeBytes + std::min(part.chunk.length, part.limit);
+}
+
 // Only the chunkservers know where a chunk's holes are.
 bool has_data_for(const FileChunk& part, const SpaceNeed& need) {
-  const uint64_t length = std::min(part.chunk.length, part.limit);
-  return part.chunk.allocated_bytes >= part.chunk.length && need.length <= less(length, need.offset % kChunkSizeBytes);
+  return part.chunk.allocated_bytes >= part.chunk.length && need.length <= less(end_of_data(part), need.offset);
 }
 }  // namespace
 
@@ -141,7 +144,8 @@ Task<SpaceSharing::Cost> SpaceSharing::cost_of(SpaceNeed need) {
     const bool needs_copies = part.chunk.is_coded() || is_too_cold_to_write(part.chunk, part.chunk.replicas.size());
     if (needs_copies) cost.bytes = std::min(cost.bytes, kMaxFileSizeBytes) + part.chunk.allocated_bytes;
     if (needs_copies || part.frozen || part.chunk.shared) {
-      cost.has_own_space &= !needs_copies && file->reserved_bytes > 0;
+      // Reserved space is used up once it is written. The count of the rest is only an estimate.
+      cost.has_own_space &= !needs_copies && (need.offset >= end_of_data(part) || file->reserved_bytes > 0);
     } else if (part.index == first && has_data_for(part, need)) {
       cost.has_own_space = true;
     }
