@@ -382,9 +382,10 @@ Task<void> Client::tidy_up() {
 }
 
 // If only these files have memory, no write gets any. The waiting ones must end: the kernel has locked their files, so
-// no program could remove or truncate them.
+// no program could remove or truncate them. Without a recent refusal, the kept data may be on its way into new space.
 void Client::watch_files_without_space() {
-  if (write_memory.waiting() + kept_memory.waiting() == 0) return;
+  const bool was_refused = std::exchange(for_writers.syncs_without_space, 0) > 0;
+  if (!was_refused || write_memory.waiting() + kept_memory.waiting() == 0) return;
   const std::vector<Inode*> written = files.written();
   const auto lacks_space = [](const Inode* inode) { return inode->writer()->lacks_space(); };
   const auto frees_memory = [&](const Inode* inode) { return inode->writer()->uncommitted() && !lacks_space(inode); };

@@ -236,6 +236,17 @@ TEST_F(WithoutSpace, AWriteDoesNotWaitForMemoryThatOnlySpaceCanFree) {
   EXPECT_EQ(code_of(*written), ErrorCode::kNoSpace);
 }
 
+TEST_F(WithoutSpace, AWriteWaitsForMemoryWhileKeptDataIsSentAgain) {
+  const OpenFile other = cluster_.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "other"); })->value();
+  write_without_space();
+  cluster_.mount_node(0).uplink().bytes_per_second = kOld / 4;
+  for (size_t i : {1, 2})
+    cluster_.server(i).memory_disk().set_capacity(8 * kGiB);
+  cluster_.simulator().run_for(3s);
+  const auto write = [&](FS& fs) { return fs.write(other.handle, 0, Buffer::copy_of(std::string(kMiB, 'c'))); };
+  EXPECT_EQ(code_of(cluster_.run<Result<void>>(0, write)), ErrorCode{});
+}
+
 // Found by simulation seed 3031 with copies.
 TEST_F(WithoutSpace, TheFileIsNotCopiedWithoutItsKeptData) {
   const OpenFile copy = cluster_.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "copy"); })->value();

@@ -131,6 +131,7 @@ Task<Outcome> Committer::conclude(Kind kind, Result<void> done, WriteErrors::Mom
   // The masters keep a removed file while its data is unwritten, so such data would keep the file's space in use.
   const bool lacks_space = outcome.kind == Outcome::Kind::kKept && outcome.error.code == ErrorCode::kNoSpace;
   if (lacks_space) removed = inode_.attributes.nlink == 0 && inode_.attributes.ctime != 0 && !inode_.has_handles();
+  shared_.syncs_without_space += lacks_space;
   if (lacks_space || !is_temporary(outcome.error.code) || done) sender_.set_lacks_space(lacks_space);
   // No co_await may come between dropping the data and reporting its loss: the file would look complete meanwhile.
   // The end of a session has already dropped the refused data.

@@ -44,6 +44,7 @@ struct WriterShared {
   TimePoint write_back_due{};  // for WriteBack
   // Until then, recalls do not wait for space, because one has just done so in vain. So `rm -r` waits only once.
   TimePoint recalls_give_up_until{};
+  uint64_t syncs_without_space = 0;  // since the Client has last looked
   WriteThreads threads{world};
 
   TimePoint deadline(RequestId request = 0) const { return patience.deadline(request); }
