@@ -59,6 +59,20 @@ class Unsaid : public testing::Test {
   }
 };
 
+TEST_F(Unsaid, OpenWaitsForTheServersThatKnowTheEnd) {
+  SimCluster cluster(5, options());
+  const std::shared_ptr<Log> log = begin(cluster, 700ms);
+  cluster.mount_node(0).crash(Crash::kProcess);
+  for (size_t server = 0; server < cluster.servers(); ++server)
+    cluster.server(server).crash(Crash::kProcess);
+  const auto open = [&](FS& fs) { return fs.open(log->file.inode, {.read = true}); };
+  const auto opened = cluster.run<Result<FS::Opened>>(1, open, 40s);
+  EXPECT_FALSE(opened && *opened);
+  for (size_t server = 0; server < cluster.servers(); ++server)
+    cluster.start_server(server);
+  expect_all_there(cluster, *log);
+}
+
 TEST_F(Unsaid, OutlivesItsMount) {
   for (Duration time = 100ms; time < 1200ms; time += sampled(5, 1) * 97ms) {
     SimCluster cluster(static_cast<uint64_t>(time / 1ms), options());
