@@ -74,7 +74,7 @@ cairn_system_test(parallel_writes_test parallel_writes_test.py LABELS ci)
 cairn_system_test(parallel_writes_long_test parallel_writes_test.py LABELS long ARGS five_hundred_restarts)
 cairn_system_test(hard_test hard_test.py LABELS ci)
 cairn_system_test(sync_test sync_test.py LABELS ci)
-cairn_system_test(sync_long_test sync_test.py LABELS long ARGS two_hundred_kills)
+cairn_system_test(sync_long_test sync_test.py LABELS long ARGS two_hundred_kills a_held_mount_without_a_process_releases_syncfs)
 cairn_system_test(hold_test hold_test.py LABELS ci)
 cairn_system_test(restart_programs_test restart_programs_test.py LABELS ci
   ARGS the_process_is_killed the_mount_is_remounted READS deploy/examples)

@@ -15,10 +15,12 @@ import json
 import mmap
 import os
 import signal
+import stat
 import struct
 import subprocess
 import threading
 
+from hold_test import Node
 from local_cluster import CAIRN, PATIENCE, STEADY, main, run, single_master, wait_ended, wait_for
 from support.hosts import hide_other_mounts
 from support.restarts import LONG_SESSIONS_NO_ELECTIONS, Mount
@@ -279,6 +281,43 @@ def an_idle_mount_that_is_stopped_blocks_no_sync(cluster):
         mount.signal(signal.SIGCONT)
 
 
+def a_held_mount_without_a_process_releases_syncfs(cluster):
+    """Takes a minute."""
+    with Node(cluster) as node:
+        pod, mount = node.pod()
+        fd = os.open(f"{node.path}/mapped", os.O_RDWR | os.O_CREAT)  # keeps the gate dirty
+        os.write(fd, b"kept")
+        process = mount.process()
+        pod.kill()
+        wait_ended("the mount's process", process)
+        assert in_thread(syncfs, fd).result(60 + PATIENCE) == errno.EIO
+        assert b"hold.gate_aborted" in read(node.holder_log)
+        assert node.pod()[1].events("mount.durable_close")
+        os.close(fd)
+        assert read(f"{node.path}/mapped") == b"kept"
+        cluster.umount(node.path)
+
+
+@single_master("the mounts share no file")
+def the_gate_identifies_its_mountpoint(cluster):
+    """The NFS server asks blkid, and otherwise uses the device's number."""
+    cluster.up()
+
+    def identities(names):
+        mounts = {name: Gated(cluster, name) for name in names}
+        found = {}
+        for name, mount in mounts.items():
+            os.mknod(device := f"{cluster.folder}/device", stat.S_IFBLK | 0o600, os.stat(mount.path).st_dev)
+            found[name] = run(["blkid", "--probe", "--match-tag", "UUID", "--output", "value", device]).stdout
+            os.unlink(device)
+            umount(mount.path)
+            mount.wait_until_gone()
+        return found
+
+    first = identities("ab")
+    assert first["a"] != first["b"] and identities("ba") == first, first
+
+
 def doctor_note(cluster):
     findings = json.loads(run([CAIRN, "doctor", "--master", cluster.masters(), "--json"], check=False).stdout)["findings"]
     return [json.dumps(finding) for finding in findings if "durable_close" in finding.values()]
@@ -358,5 +397,5 @@ if __name__ == "__main__":
     main([syncfs_and_umount_wait, syncfs_covers_stores_into_mappings, a_waiting_call_survives_the_process,
           an_outage_does_not_hang_the_machine_and_loses_nothing, killed_processes_release_a_waiting_call,
           an_idle_mount_that_is_stopped_blocks_no_sync, a_mount_without_a_gate_defers_nothing, a_mount_that_loses_its_gate_defers_nothing,
-          a_mount_of_the_previous_release_keeps_its_defaults, a_container_ends_with_its_files_stored],
-         only_by_name=[two_hundred_kills, twenty_kills_also_after_sync])
+          a_mount_of_the_previous_release_keeps_its_defaults, a_container_ends_with_its_files_stored, the_gate_identifies_its_mountpoint],
+         only_by_name=[a_held_mount_without_a_process_releases_syncfs, two_hundred_kills, twenty_kills_also_after_sync])

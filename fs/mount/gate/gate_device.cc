@@ -15,6 +15,7 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/base/sha256.h"
 #include "common/base/units.h"
 #include "fs/client/state/state_memory.h"
 #include "fs/fuse/kernel_device.h"
@@ -55,6 +56,20 @@ std::string_view gate_zeros(size_t bytes) {
   return std::string_view(zeros).substr(0, bytes);
 }
 
+// The NFS server identifies an export by the UUID that blkid finds on its device. Without one, it takes the device's
+// number, which the next boot may give to another mount. This is the superblock of an external journal of ext4, which
+// no program tries to mount.
+std::string gate_label(std::string_view mountpoint) {
+  constexpr size_t kSuperblockAt = 1024, kMagicAt = 56, kFeaturesAt = 96, kUuidAt = 104, kNameAt = 120;
+  constexpr size_t kUuidBytes = 16;
+  constexpr char kIsJournal = 8;
+  std::string block(kNameAt, '\0');
+  block.replace(kMagicAt, 2, "\x53\xef");
+  block[kFeaturesAt] = kIsJournal;
+  std::copy_n(sha256({"cairn gate ", mountpoint}).begin(), kUuidBytes, block.begin() + kUuidAt);
+  return std::string(kSuperblockAt, '\0') + block + "cairn";
+}
+
 fuse_attr gate_attributes(uint64_t node) {
   fuse_attr attributes{};
   attributes.ino = node;
@@ -73,8 +88,8 @@ void* map_kept_gate(int memory) {
 
 }  // namespace
 
-GateDevice::GateDevice(RealWorld& world, int memory)
-    : world_(world), kept_(static_cast<Kept*>(map_kept_gate(memory))) {}
+GateDevice::GateDevice(RealWorld& world, int memory, std::string_view mountpoint)
+    : world_(world), kept_(static_cast<Kept*>(map_kept_gate(memory))), label_(gate_label(mountpoint)) {}
 
 GateDevice::~GateDevice() {
   watch_.reset();
@@ -85,10 +100,10 @@ GateDevice::~GateDevice() {
   ::munmap(reinterpret_cast<char*>(kept_) - kKeptGateOffset, page_bytes());
 }
 
-Task<Result<std::unique_ptr<GateDevice>>> GateDevice::create(RealWorld& world, int memory) {
+Task<Result<std::unique_ptr<GateDevice>>> GateDevice::create(RealWorld& world, int memory, std::string mountpoint) {
   Result<GateFilesystem> filesystem = mount_gate_filesystem();
   if (!filesystem) co_return filesystem.error();
-  auto gate = std::make_unique<GateDevice>(world, memory);
+  auto gate = std::make_unique<GateDevice>(world, memory, mountpoint);
   gate->files_.connection = filesystem->connection.release();
   gate->abort_ = std::move(filesystem->abort);
   gate->start_serving();
@@ -109,8 +124,9 @@ Task<Result<std::unique_ptr<GateDevice>>> GateDevice::create(RealWorld& world, i
 }
 
 // Opening the device again would wait for a `sync` that waits for this process.
-Result<std::unique_ptr<GateDevice>> GateDevice::inherit(RealWorld& world, int memory, GateFiles files) {
-  auto gate = std::make_unique<GateDevice>(world, memory);
+Result<std::unique_ptr<GateDevice>> GateDevice::inherit(RealWorld& world, int memory, std::string_view mountpoint,
+                                                        GateFiles files) {
+  auto gate = std::make_unique<GateDevice>(world, memory, mountpoint);
   gate->files_ = files;
   GateFiles::Contents contents = files.contents();
   gate->device_ = std::move(contents.device);
@@ -233,7 +249,7 @@ void GateDevice::handle_request() {
       break;
     }
     case FUSE_READ:
-      answer(head.unique, 0, gate_zeros(kept_->io.size));
+      answer(head.unique, 0, content(kept_->io.offset, kept_->io.size));
       break;
     case FUSE_WRITE:
       note_write();
@@ -243,6 +259,12 @@ void GateDevice::handle_request() {
   }
   kept_->head.len = 0;
   if (head.opcode == FUSE_WRITE && listener_.write_waits) listener_.write_waits();
+}
+
+std::string GateDevice::content(uint64_t offset, uint32_t bytes) const {
+  std::string data(gate_zeros(bytes));
+  if (offset < label_.size()) label_.copy(data.data(), data.size(), offset);
+  return data;
 }
 
 void GateDevice::note_write() {

@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "common/runtime/real_world.h"
 #include "fs/mount/gate/gate_files.h"
@@ -21,10 +22,11 @@ namespace cairn {
 class GateDevice {
  public:
   // `memory`: the mount's StateMemory, or -1. The next process finds the unanswered request there.
-  static Task<Result<std::unique_ptr<GateDevice>>> create(RealWorld& world, int memory);
+  static Task<Result<std::unique_ptr<GateDevice>>> create(RealWorld& world, int memory, std::string mountpoint);
   // Continues the gate of the previous process, and takes ownership of `files`.
-  static Result<std::unique_ptr<GateDevice>> inherit(RealWorld& world, int memory, GateFiles files);
-  GateDevice(RealWorld& world, int memory);
+  static Result<std::unique_ptr<GateDevice>> inherit(RealWorld& world, int memory, std::string_view mountpoint,
+                                                     GateFiles files);
+  GateDevice(RealWorld& world, int memory, std::string_view mountpoint);
   GateDevice(const GateDevice&) = delete;
   GateDevice& operator=(const GateDevice&) = delete;
   // Ends the connection, also for the other processes.
@@ -59,6 +61,7 @@ class GateDevice {
   void start_serving();
   void receive();
   void handle_request();
+  std::string content(uint64_t offset, uint32_t bytes) const;
   void note_write();
   void answer(uint64_t request, int error, std::string_view body = {}) const;
   Result<void> map_pages();
@@ -66,6 +69,7 @@ class GateDevice {
 
   RealWorld& world_;
   Kept* const kept_;
+  const std::string label_;  // the beginning of the device; the rest is zeros
   GateFiles files_;
   OwnedFile abort_;
   OwnedFile device_;

@@ -6,10 +6,16 @@
 // such a message only after all others of the process.
 #pragma once
 
+#include <chrono>
+
 #include "common/base/result.h"
 #include "common/runtime/owned_file.h"
 
 namespace cairn {
+
+// The longest time for which a gate blocks `sync` without progress. After 90 s, systemd gives up an unmount, and sends
+// SIGTERM to the mount's process.
+inline constexpr std::chrono::seconds kGateWaitMax{60};
 
 // Does not own them. A process with the connection must also have the envelope.
 struct GateFiles {

@@ -1,7 +1,6 @@
 #include "fs/mount/gate/kernel_syncs.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 #include "common/base/error_words.h"
@@ -12,17 +11,12 @@
 
 namespace cairn {
 
-namespace {
-// After 90 s, systemd gives up an unmount, and sends SIGTERM to the mount's process.
-constexpr Duration kSyncPatienceMax = std::chrono::seconds(60);
-}  // namespace
-
 KernelSyncs::KernelSyncs(RealWorld& world, MountOptions& options,
                          std::function<void(const std::string&)> chose_sync_names)
     : world_(world),
       options_(options),
       chose_sync_names_(std::move(chose_sync_names)),
-      wait_(world.executor(), world.clock(), std::min(options.client.request_timeout, kSyncPatienceMax)) {}
+      wait_(world.executor(), world.clock(), std::min<Duration>(options.client.request_timeout, kGateWaitMax)) {}
 
 Task<void> KernelSyncs::open_gate() {
   if (options_.chooses_names) options_.client.names_local = true;
@@ -40,13 +34,15 @@ Task<void> KernelSyncs::open_gate() {
 
 Task<Result<std::unique_ptr<GateDevice>>> KernelSyncs::find_device() {
   const std::optional<Succession>& before = options_.succession;
-  if (before && before->files.gate) co_return GateDevice::inherit(world_, options_.memory_file, before->files.gate);
+  if (before && before->files.gate)
+    co_return GateDevice::inherit(world_, options_.memory_file, options_.mountpoint, before->files.gate);
   if (before && is_gate_device(before->files.device_number))
     co_return Error(ErrorCode::kNotFound, "the keeper of the mount has dropped it");
   if (!options_.wants_gate) co_return Error(ErrorCode::kInvalid, "it has the option nogate");
   if (const Result<void> fits = check_gate_place(); !fits) co_return fits.error();
   if (before) co_return Error(ErrorCode::kNotFound, "it was mounted without one");
-  Result<std::unique_ptr<GateDevice>> created = co_await GateDevice::create(world_, options_.memory_file);
+  Result<std::unique_ptr<GateDevice>> created =
+      co_await GateDevice::create(world_, options_.memory_file, options_.mountpoint);
   co_return created ? std::move(created) : Error(created.code(), in_words(created.error()));
 }
 

@@ -23,7 +23,6 @@ namespace {
 
 constexpr int kTendEveryMs = 1000;
 constexpr size_t kConnectionsMax = 4096;
-constexpr Duration kSyncWaitMax = std::chrono::seconds(60);  // any `sync` of the machine waits for a gate
 
 class Holder {
  public:
@@ -172,7 +171,7 @@ class Holder {
       return true;
     }
     if (mount.watchdog < 0 && mount.claimant >= 0) hand_over(mountpoint, mount, std::exchange(mount.claimant, -1));
-    if (mount.watchdog < 0 && boot_time_now() > mount.left + kSyncWaitMax && mount.files.gate.is_awaited()) {
+    if (mount.watchdog < 0 && boot_time_now() > mount.left + kGateWaitMax && mount.files.gate.is_awaited()) {
       log_warning("hold.gate_aborted", "mountpoint={}", quoted(mountpoint));
       mount.files.gate.abort();
     }
