@@ -172,6 +172,11 @@ class Reservation : public FullCluster {
     const auto write = [&](FS& fs) { return write_synced_at(fs, file_.handle, offset, bytes); };
     return code_of(cluster_.run<Result<void>>(0, write));
   }
+  void fill_the_disks() {
+    for (size_t server = 0; server < cluster_.servers(); ++server)
+      leave(cluster_, server, kMarginBytes / 2);  // the open segment has almost the other half
+    cluster_.simulator().run_for(15s);
+  }
 
   static constexpr uint64_t kPiece = 256 * kKiB;
   SimCluster cluster_{4, {.server = small_disks(3, 0).server, .client = {.clone_min_bytes = 1}}};
@@ -189,11 +194,24 @@ TEST_F(Reservation, CanBeWrittenAfterTheFileWasCopied) {
   const OpenFile copy = cluster_.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "copy"); })->value();
   const auto copy_all = [&](FS& fs) { return fs.copy_range(file_.handle, 0, copy.handle, 0, kMiB, {}); };
   ASSERT_EQ(cluster_.run<Result<uint64_t>>(0, copy_all)->value_or(0), kMiB);
-  for (size_t server = 0; server < cluster_.servers(); ++server)
-    leave(cluster_, server, kMarginBytes / 2);  // the open segment has almost the other half
-  cluster_.simulator().run_for(15s);
+  fill_the_disks();
   EXPECT_EQ(write_synced(0, kMiB), ErrorCode::kNoSpace);
   EXPECT_EQ(write_synced(kMiB, kMiB), ErrorCode{});
+}
+
+TEST_F(Reservation, AWriteCanBeginInTheDataBeforeIt) {
+  ASSERT_NO_FATAL_FAILURE(write_and_reserve(kMiB));
+  fill_the_disks();
+  EXPECT_EQ(write_synced(kMiB - 100, kPiece), ErrorCode{});
+  EXPECT_EQ(write_synced(2 * kMiB - 100, kPiece), ErrorCode::kNoSpace);
+}
+
+TEST_F(Reservation, IsNotNeededToOverwriteAcrossChunks) {
+  ASSERT_NO_FATAL_FAILURE(write_and_reserve(kPiece));
+  ASSERT_EQ(write_synced(0, kChunkSizeBytes + kMiB), ErrorCode{});
+  fill_the_disks();
+  EXPECT_EQ(write_synced(kChunkSizeBytes - 100, kPiece), ErrorCode{});
+  EXPECT_EQ(write_synced(kChunkSizeBytes + kMiB, kPiece), ErrorCode::kNoSpace);
 }
 
 TEST_F(FullCluster, AWriterFasterThanRebalancingWaitsForIt) {

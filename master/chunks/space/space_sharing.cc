@@ -28,19 +28,14 @@ SpaceAmount reported(Goal goal, uint64_t bytes) {
   return SpaceAmount::of(goal.at_least(1), bytes);
 }
 
-bool is_reserved(const InodeRecord& file, const SpaceNeed& need) {
-  return std::ranges::any_of(file.reserved.all(), [&need](const ReservedRanges::Range& range) {
+bool covers(const ReservedRanges& ranges, const SpaceNeed& need) {
+  return std::ranges::any_of(ranges.all(), [&need](const ReservedRanges::Range& range) {
     return range.begin <= need.offset && need.offset < range.end && need.length <= range.end - need.offset;
   });
 }
 
 uint64_t end_of_data(const FileChunk& part) {
   return part.index * kChunkSizeBytes + std::min(part.chunk.length, part.limit);
-}
-
-// Only the chunkservers know where a chunk's holes are.
-bool has_data_for(const FileChunk& part, const SpaceNeed& need) {
-  return part.chunk.allocated_bytes >= part.chunk.length && need.length <= less(end_of_data(part), need.offset);
 }
 }  // namespace
 
@@ -133,23 +128,27 @@ Task<SpaceSharing::Cost> SpaceSharing::cost_of(SpaceNeed need) {
   Cost cost{.bytes = need.bytes};
   const Result<InodeRecord> file = co_await room_.inode(need.inode);
   if (!file) co_return cost;
-  cost.has_own_space = is_reserved(*file, need);
+  cost.has_own_space = covers(file->reserved, need);
   if (need.reserves) co_return cost.has_own_space ? Cost() : cost;
   const uint64_t first = need.offset / kChunkSizeBytes;
   const uint32_t count = need.length > kChunkSizeBytes - need.offset % kChunkSizeBytes ? 2 : 1;
   auto ask = [=](Machine& machine, ReadMode mode) { return machine.layout(need.inode, first, count, mode); };
   const Result<std::vector<FileChunk>> layout = co_await room_.core.read_applied(ask);
   if (!layout) co_return cost;
+  ReservedRanges own = file->reserved;
+  bool needs_more = false;
   for (const FileChunk& part : *layout) {
-    const bool needs_copies = part.chunk.is_coded() || is_too_cold_to_write(part.chunk, part.chunk.replicas.size());
-    if (needs_copies) cost.bytes = std::min(cost.bytes, kMaxFileSizeBytes) + part.chunk.allocated_bytes;
-    if (needs_copies || part.frozen || part.chunk.shared) {
+    if (part.chunk.is_coded() || is_too_cold_to_write(part.chunk, part.chunk.replicas.size())) {
+      cost.bytes = std::min(cost.bytes, kMaxFileSizeBytes) + part.chunk.allocated_bytes;
+      needs_more = true;
+    } else if (part.frozen || part.chunk.shared) {
       // Reserved space is used up once it is written. The count of the rest is only an estimate.
-      cost.has_own_space &= !needs_copies && (need.offset >= end_of_data(part) || file->reserved_bytes > 0);
-    } else if (part.index == first && has_data_for(part, need)) {
-      cost.has_own_space = true;
+      needs_more |= need.offset < end_of_data(part) && file->reserved_bytes == 0;
+    } else if (part.chunk.allocated_bytes >= part.chunk.length) {  // only the chunkservers know where holes are
+      own.add({part.index * kChunkSizeBytes, end_of_data(part)});
     }
   }
+  cost.has_own_space = !needs_more && covers(own, need);
   co_return cost;
 }
 
