@@ -1,6 +1,9 @@
 #include "fs/mount/hang_watch.h"
 
+#include <algorithm>
+#include <ctime>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "common/base/log.h"
@@ -17,6 +20,13 @@ bool is_held(const std::string& status) {
   return status.contains("\nState:\tT") || status.contains("\nState:\tt");
 }
 
+Duration processor_time_of(pid_t process) {
+  clockid_t clock{};
+  timespec used{};
+  if (::clock_getcpuclockid(process, &clock) == 0) ::clock_gettime(clock, &used);
+  return std::chrono::seconds(used.tv_sec) + std::chrono::nanoseconds(used.tv_nsec);
+}
+
 }  // namespace
 
 int HangWatch::look() {
@@ -24,14 +34,19 @@ int HangWatch::look() {
   // The mount's process is a child, so reading its files in /proc never waits for the mount.
   const std::string status = read_proc(process_, "status");
   dumping_ = status.contains("\nCoreDumping:\t1");
+  const Duration earlier = std::exchange(processor_time_, processor_time_of(process_));
+  const bool was_logged = still() >= looks_until_logged_;
   if (passes != passes_ || passes == 0 || is_held(status)) {
-    if (still_ >= looks_until_logged_) log_warning("mount.turns_again", "mountpoint={}", quoted(mountpoint_));
+    if (was_logged) log_warning("mount.turns_again", "mountpoint={}", quoted(mountpoint_));
     passes_ = passes;
-    still_ = 0;
-  } else if (++still_ == looks_until_logged_) {
-    log_where_it_stands(status);
+    still_ = {};
+    return 0;
   }
-  return still_;
+  // On an overloaded machine, a successor would be no faster, and too many failures in a row lose the unsynced data.
+  const bool is_runnable = status.contains("\nState:\tR");
+  still_ += is_runnable ? std::clamp(processor_time_ - earlier, Duration(), kLookPeriod) : kLookPeriod;
+  if (!was_logged && still() >= looks_until_logged_) log_where_it_stands(status);
+  return still();
 }
 
 void HangWatch::log_where_it_stands(const std::string& status) {
@@ -40,7 +55,7 @@ void HangWatch::log_where_it_stands(const std::string& status) {
   const size_t found = status.find(kState);
   const std::string state = found == std::string::npos ? "unknown" : status.substr(found + kState.size());
   log_error("mount.stands_still", "mountpoint={} pid={} for_s={} state={} kernel={} stack={}", quoted(mountpoint_),
-            process_, still_ * kLookPeriod / std::chrono::seconds(1), quoted(state.substr(0, state.find('\n'))),
+            process_, still_ / std::chrono::seconds(1), quoted(state.substr(0, state.find('\n'))),
             quoted(read_proc(process_, "stack")), quoted(loop_.stack(process_)));
   for (const std::string& request : requests)
     log_error("mount.request_waits", "mountpoint={} {}", quoted(mountpoint_), request);

@@ -1,6 +1,6 @@
 // HangWatch is the watchdog's view of the event loop of the mount's process. It counts looks instead of time: there are
 // none while the machine sleeps or has no processor to spare. A process that was stopped by a signal or is held by a
-// debugger does not count as hanging.
+// debugger does not count as hanging. A loop that is ready to run is charged only the processor time of its process.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@ class HangWatch {
 
   // Call it every kLookPeriod. Returns the number of looks since the loop last ran.
   int look();
-  int still() const { return still_; }
+  int still() const { return static_cast<int>(still_ / kLookPeriod); }
   // The process has crashed, and writes a core dump. As of the last look.
   bool is_dumping() const { return dumping_; }
 
@@ -33,7 +33,8 @@ class HangWatch {
   const std::string mountpoint_;
   const int looks_until_logged_;
   uint64_t passes_ = 0;
-  int still_ = 0;
+  Duration processor_time_{};  // of the process, at the last look
+  Duration still_{};
   bool dumping_ = false;
 };
 

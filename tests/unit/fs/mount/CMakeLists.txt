@@ -3,6 +3,7 @@ cairn_test(mount_process_test
     cache_folder_test.cc
     gate/durable_wait_test.cc
     gate/gate_parts_test.cc
+    hang_watch_test.cc
     mount_registry_test.cc
     process_id_test.cc
     replay/replayer_test.cc
