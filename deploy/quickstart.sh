@@ -28,7 +28,7 @@ fail() { echo "quickstart: $*" >&2; exit 1; }
 while [ $# -gt 0 ]; do
   case $1 in
     -h | --help) usage; exit 0 ;;
-    --directory | --dir) dir=(--directory "$(realpath -m "${2:?--directory needs a directory}")"); shift ;;
+    --directory) dir=(--directory "$(realpath -m "${2:?--directory needs a directory}")"); shift ;;
     --masters) masters=${2:?--masters needs 1, 3 or 5}; shift ;;
     -*) echo "quickstart: unknown option $1" >&2; usage >&2; exit 2 ;;
     *) mountpoint=$1 ;;

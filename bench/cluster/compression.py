@@ -57,7 +57,7 @@ def restart(cluster: Cluster) -> None:
     """Empties the servers' caches. It also closes all segments, and these are then compressed without a delay."""
     use(cluster)
     cluster.umount(cluster.mounts[0])
-    run(CAIRN, "local", "down", "--dir", cluster.dir)
+    run(CAIRN, "local", "down", "--directory", cluster.dir)
     cluster.up()
     cluster.mount()
 

@@ -35,7 +35,7 @@ class Mounts:
     def __init__(self, cluster: Cluster, program: str) -> None:
         self.program = program
         self.local, self.one, self.two = (os.path.join(cluster.folder, name) for name in ("local", "one", "two"))
-        run([program, "local", "up", "--dir", cluster.dir, "--masters", str(cluster.master_count)])
+        run([program, "local", "up", "--directory", cluster.dir, "--masters", str(cluster.master_count)])
         self.masters = cluster.masters()
         for path in (self.one, self.two):
             os.mkdir(path)

@@ -19,7 +19,7 @@ RUNS = 5
 def measure(archive: Path) -> float:
     with tempfile.TemporaryDirectory() as home:
         env = {"HOME": home, "PATH": os.defpath, "CAIRN_RUN_DIR": home}
-        mountpoint, cluster = Path(home, "mnt"), ["--dir", f"{home}/cluster"]
+        mountpoint, cluster = Path(home, "mnt"), ["--directory", f"{home}/cluster"]
         began = time.monotonic()
         subprocess.run(["tar", "-xf", archive, "-C", home], check=True)
         cairn = next(Path(home).glob("cairn-*/bin/cairn"))

@@ -111,7 +111,7 @@ class Pair:
         return received / (time.monotonic() - begin)
 
     def bytes_read_by_servers(self) -> int:
-        programs = json.loads(self.a.cairn("local", "status", "--dir", self.a.data, "--json"))["programs"]
+        programs = json.loads(self.a.cairn("local", "status", "--directory", self.a.data, "--json"))["programs"]
         return sum(int(pathlib.Path(f"/proc/{one['pid']}/io").read_text().split()[1]) for one in programs if one["name"] != "master")
 
 

@@ -92,7 +92,7 @@ class Cluster:
 
     def start(self):
         if self.count > 1:
-            subprocess.run([self.bin / "cairn", "local", "up", "--dir", self.folder / "local", *self.over, "--masters",
+            subprocess.run([self.bin / "cairn", "local", "up", "--directory", self.folder / "local", *self.over, "--masters",
                             str(self.count)], check=True, stdout=subprocess.DEVNULL)
             return
         if self.tls and not self.tls.exists():  # next to the programs' directories, where they find it
@@ -121,7 +121,7 @@ class Cluster:
 
     def stop(self):
         if self.count > 1:
-            subprocess.run([self.bin / "cairn", "local", "down", "--dir", self.folder / "local"], check=False,
+            subprocess.run([self.bin / "cairn", "local", "down", "--directory", self.folder / "local"], check=False,
                            stdout=subprocess.DEVNULL)
         for name in list(self.processes):
             self.stop_program(name)
@@ -129,14 +129,14 @@ class Cluster:
     def addresses(self):
         if self.count == 1:
             return f"{HOST}:{self.port}"
-        found = json.loads(subprocess.run([self.bin / "cairn", "local", "status", "--json", "--dir",
+        found = json.loads(subprocess.run([self.bin / "cairn", "local", "status", "--json", "--directory",
                                            self.folder / "local"], check=False, capture_output=True).stdout)
         return ",".join(program["address"] for program in found["programs"] if program["name"].startswith("master"))
 
     def master_pids(self):
         if self.count == 1:
             return [self.processes["master"].pid]
-        found = json.loads(subprocess.run([self.bin / "cairn", "local", "status", "--json", "--dir",
+        found = json.loads(subprocess.run([self.bin / "cairn", "local", "status", "--json", "--directory",
                                            self.folder / "local"], check=False, capture_output=True).stdout)
         return [program["pid"] for program in found["programs"] if program["name"].startswith("master")]
 

@@ -83,7 +83,7 @@ def main() -> None:
     cluster = f"{arguments.dir}/cluster"
     try:
         if not arguments.local:
-            cairn("local", "up", "--dir", cluster, "--masters", "3")
+            cairn("local", "up", "--directory", cluster, "--masters", "3")
             for mount in mounts:
                 cairn("mount", local_masters(cluster), mount)
         compare(*mounts)
@@ -91,7 +91,7 @@ def main() -> None:
         if not arguments.local:
             for mount in mounts:
                 subprocess.run([CAIRN, "umount", mount], check=False)
-            subprocess.run([CAIRN, "local", "down", "--dir", cluster], check=False, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            subprocess.run([CAIRN, "local", "down", "--directory", cluster], check=False, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         shutil.rmtree(arguments.dir, ignore_errors=True)
 
 

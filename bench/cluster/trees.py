@@ -53,7 +53,7 @@ class Cluster:
 
     def dump_bytes(self) -> int:
         self.cairn("sync", self.mount)
-        self.cairn("metadata", "export", f"{self.data}/dump", "--master", self.master)
+        self.cairn("metadata", "dump", f"{self.data}/dump", "--master", self.master)
         size = os.path.getsize(f"{self.data}/dump")
         os.unlink(f"{self.data}/dump")
         return size
@@ -64,14 +64,14 @@ def running(directory: str, programs: str = PROGRAMS, masters: int = 3) -> Itera
     cluster = Cluster(directory, programs)
     os.makedirs(directory)
     try:
-        cluster.cairn("local", "up", "--dir", cluster.data, "--masters", str(masters))
+        cluster.cairn("local", "up", "--directory", cluster.data, "--masters", str(masters))
         cluster.master = local_masters(cluster.data)
         for mount in (cluster.mount, cluster.other):
             os.mkdir(mount)
             cluster.cairn("mount", cluster.master, mount)
         yield cluster
     finally:
-        for words in (["umount", cluster.mount], ["umount", cluster.other], ["local", "down", "--dir", cluster.data]):
+        for words in (["umount", cluster.mount], ["umount", cluster.other], ["local", "down", "--directory", cluster.data]):
             subprocess.run([cluster.program, *words], check=False, stdout=subprocess.DEVNULL)
         shutil.rmtree(cluster.data, ignore_errors=True)
         for path in (cluster.mount, cluster.other, directory):

@@ -135,9 +135,9 @@ def mounted(cluster: Cluster, program: str, name: str, own_servers: bool) -> Ite
         if own_servers:
             data = f"{path}-data"
             cleanup.callback(shutil.rmtree, data, ignore_errors=True)
-            cleanup.callback(run, [program, "local", "down", "--dir", data], check=False)
-            run([program, "local", "up", "--dir", data, "--mount", path, *(["--tcp"] if cluster.tcp else [])])
-            servers = json.loads(run([program, "local", "status", "--dir", data, "--json"]).stdout)["programs"]
+            cleanup.callback(run, [program, "local", "down", "--directory", data], check=False)
+            run([program, "local", "up", "--directory", data, "--mount", path, *(["--tcp"] if cluster.tcp else [])])
+            servers = json.loads(run([program, "local", "status", "--directory", data, "--json"]).stdout)["programs"]
         else:
             cluster.mounts.append(path)
             run([program, "mount", cluster.masters(), path])

@@ -46,7 +46,7 @@ class Cluster:
     def __init__(self, directory: str, chunkservers: int) -> None:
         self.directory, self.mount = f"{directory}/cluster", f"{directory}/mnt"
         os.makedirs(self.mount)
-        run(CAIRN, "local", "up", "--dir", self.directory, "--chunkservers", str(chunkservers), "--mount", self.mount)
+        run(CAIRN, "local", "up", "--directory", self.directory, "--chunkservers", str(chunkservers), "--mount", self.mount)
         self.master = f"unix:{self.directory}/run/master.sock"
 
     def pid(self, number: int) -> int:
@@ -56,13 +56,13 @@ class Cluster:
     def back(self) -> None:
         """Starts all servers again, and mounts with empty caches."""
         run(CAIRN, "umount", self.mount)
-        run(CAIRN, "local", "up", "--dir", self.directory, "--mount", self.mount)
+        run(CAIRN, "local", "up", "--directory", self.directory, "--mount", self.mount)
 
     def status(self) -> dict:
         return json.loads(run(CAIRN, "status", "--json", "--master", self.master, check=False))
 
     def end(self) -> None:
-        run(CAIRN, "local", "down", "--dir", self.directory, check=False)
+        run(CAIRN, "local", "down", "--directory", self.directory, check=False)
 
 
 class MooseFs:

@@ -136,7 +136,7 @@ class Cairn(Cluster):
 
     def start(self, scrub_rate: str = "0") -> None:
         if not self._exists():  # only a first start creates the configuration files
-            run(self.program, "local", "up", "--dir", self.home)
+            run(self.program, "local", "up", "--directory", self.home)
             self.stop()
         for number, disk in zip(CHUNKSERVERS, self.disks):
             settings = f'scrub_rate = "{scrub_rate}"\n'
@@ -145,14 +145,14 @@ class Cairn(Cluster):
             path = self.home / "config" / f"chunkserver-{number}.toml"
             text = re.sub(r"^(scrub_rate|kinds) = .*\n", "", path.read_text(), flags=re.MULTILINE)
             path.write_text(text.replace("[store]\n", f"[store]\n{settings}"))
-        run(self.program, "local", "up", "--dir", self.home)
-        status = json.loads(run(self.program, "local", "status", "--dir", self.home, "--json"))
+        run(self.program, "local", "up", "--directory", self.home)
+        status = json.loads(run(self.program, "local", "status", "--directory", self.home, "--json"))
         master = next(program["address"] for program in status["programs"] if program["name"] == "master")
         run(self.program, "mount", master, self.root, "--mkdir", "-o", "names=local")  # the default outside this PID namespace
 
     def stop(self) -> None:
         if self._exists():
-            run(self.program, "local", "down", "--dir", self.home)
+            run(self.program, "local", "down", "--directory", self.home)
 
     def replace_last_disk(self) -> None:
         self.lost_server = next(server for server in self._status()["servers"] if server["address"].endswith(f"-{CHUNKSERVERS[-1]}.sock"))

@@ -42,7 +42,7 @@ class Cluster:
                               env=environment).stdout
 
     def local(self, *words: object, check: bool = True) -> str:
-        return self.run("local", *words, "--dir", self.top / "local", check=check)
+        return self.run("local", *words, "--directory", self.top / "local", check=check)
 
     def masters(self) -> list[Any]:
         programs = json.loads(self.local("status", "--json", check=False))["programs"]

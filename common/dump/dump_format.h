@@ -1,5 +1,5 @@
 // A metadata dump contains all metadata records of a cluster at one moment, in one file (docs/internals/formats.md,
-// "Metadata dump"). The leader writes it page by page, `cairn metadata export` saves it, and `cairn metadata import`
+// "Metadata dump"). The leader writes it page by page, `cairn metadata dump` saves it, and `cairn metadata import`
 // and `cairn rescue` read it.
 //
 // Each checksum covers everything before it in the file. So readers notice if anything was cut off, left out, changed,

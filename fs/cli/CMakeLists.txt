@@ -7,7 +7,6 @@ cairn_executable(cairn
     change_output.cc
     cmd_changes.cc
     cmd_claim.cc
-    cmd_client.cc
     cmd_clone.cc
     cmd_cluster.cc
     cmd_completion.cc
@@ -35,6 +34,7 @@ cairn_executable(cairn
     cmd_rate.cc
     cmd_remount.cc
     cmd_send.cc
+    cmd_revoke.cc
     cmd_server.cc
     cmd_snapshot.cc
     cmd_snapshot_locks.cc

@@ -153,7 +153,7 @@ void add_certificate_options(CLI::App& command, ClusterArguments& arguments, con
     return parse_duration_in(std::chrono::days(1), kAuthorityDays, text);
   };
   add_typed_option(
-      command, "--valid-for,--days", arguments.days, parse_days, "DURATION",
+      command, "--valid-for", arguments.days, parse_days, "DURATION",
       fmt::format("Time until the certificate expires (1d to {}d; default: {}d)", kAuthorityDays, kCertificateDays));
 }
 

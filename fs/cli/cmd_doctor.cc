@@ -138,7 +138,7 @@ void add_doctor_command(CLI::App& app, Action& action) {
                            ->check(not_empty)
                            ->excludes("--master");
   const auto parse_seconds = [](std::string_view text) { return parse_duration_in(1s, 3600, text); };
-  add_typed_option(*command, "--duration,--seconds", arguments->seconds, parse_seconds, "DURATION",
+  add_typed_option(*command, "--duration", arguments->seconds, parse_seconds, "DURATION",
                    "Measure for this long (1s to 1h; default: 30s)")
       ->needs(speed);
   CLI::Option* json = command->add_flag("--json", arguments->json, "Print JSON");

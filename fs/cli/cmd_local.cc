@@ -139,7 +139,7 @@ void add_local_commands(CLI::App& app, Action& action) {
   local->require_subcommand(1);
   const auto add = [&](const std::string& name, const std::string& help, int (*run)(const LocalArguments&)) {
     CLI::App* command = local->add_subcommand(name, help);
-    command->add_option("--directory,--dir", arguments->folder, "Directory of the cluster")->capture_default_str();
+    command->add_option("--directory", arguments->folder, "Directory of the cluster")->capture_default_str();
     set_action(*command, action, [=] { return run(*arguments); });
     return command;
   };

@@ -209,7 +209,7 @@ void add_lock_options(CLI::App& command, Action& action, int (*run)(const LockAr
 void add_lock_commands(CLI::App& app, Action& action) {
   CLI::App* lock = app.add_subcommand("lock", "Show or break file locks of all mounts");
   lock->require_subcommand(1);
-  CLI::App* list = lock->add_subcommand("list", "List locks and the programs that wait for them")->alias("ls");
+  CLI::App* list = lock->add_subcommand("list", "List locks and the programs that wait for them");
   add_lock_options(*list, action, lock_list, "A file on a Cairn mount (default: all locks known to the masters)",
                    false);
   CLI::App* away =

@@ -179,7 +179,7 @@ void add_master_commands(CLI::App& app, Action& action) {
   CLI::App* recover_command = master->add_subcommand(
       "recover", "Form a new group from the directory of one master, when too few are left to elect a leader");
   recover_command
-      ->add_option("--directory,--folder", arguments->folder,
+      ->add_option("--directory", arguments->folder,
                    "Directory of a stopped master on this machine (its master.folder)")
       ->required();
   recover_command->add_option("--address", arguments->target, "New address of this master, if it changes: HOST:PORT");

@@ -202,7 +202,7 @@ Task<int> accept_restored(RealWorld& world, std::vector<Address> masters) {
 
 void add_new_master_options(CLI::App& command, MetadataArguments& arguments) {
   command
-      .add_option("--directory,--folder", arguments.folder, "Directory for the new master: empty, or not yet created")
+      .add_option("--directory", arguments.folder, "Directory for the new master: empty, or not yet created")
       ->required();
   command.add_option("--address", arguments.address, "Address of the new master: HOST:PORT")->required();
 }
@@ -215,7 +215,6 @@ void add_metadata_commands(CLI::App& app, Action& action) {
   metadata->require_subcommand(1);
 
   CLI::App* command = metadata->add_subcommand("dump", "Write a dump of all metadata, while the cluster runs");
-  command->alias("export");
   command->footer("Examples:\n  cairn metadata dump /backup/cairn-$(date +%F).dump");
   command->add_option("file", arguments->file, "File to write; an existing one is replaced")->required();
   add_masters_option(*command, arguments->masters);
@@ -236,7 +235,6 @@ void add_metadata_commands(CLI::App& app, Action& action) {
 
   command = metadata->add_subcommand("differences",
                                      "After a recovery: show chunks without a file, and files with missing chunks");
-  command->alias("check");
   add_masters_option(*command, arguments->masters);
   command->add_flag("--json", arguments->json, "Print JSON");
   set_action(*command, action, [arguments] {

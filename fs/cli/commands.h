@@ -1,6 +1,4 @@
 // The commands of `cairn`. Each add_*_command() adds commands to the parser, which set `action` when they are chosen.
-//
-// A former spelling is an alias() of a command, or a second long name of an option. It works, but is never shown.
 #pragma once
 
 #include <functional>
@@ -91,7 +89,6 @@ void add_metadata_commands(CLI::App& app, Action& action);  // metadata dump|ver
 void add_fsck_command(CLI::App& app, Action& action);
 void add_rescue_command(CLI::App& app, Action& action);
 void add_lock_commands(CLI::App& app, Action& action);    // lock list|break, why
-void add_client_commands(CLI::App& app, Action& action);  // client revoke|revoked: former names
 void add_export_commands(CLI::App& app, Action& action);  // export add|remove|list
 void add_completion_command(CLI::App& app, Action& action);
 void add_help_command(CLI::App& app, Action& action);

@@ -28,7 +28,6 @@ void end_help_group(CLI::App& app, const std::string& title) {
 void add_all_commands(CLI::App& app, Action& action, const std::vector<std::string>& traced) {
   add_local_commands(app, action);
   add_cluster_commands(app, action);
-  add_client_commands(app, action);
   add_join_command(app, action);
   add_mount_commands(app, action);
   add_remount_commands(app, action);

@@ -17,15 +17,9 @@ namespace cairn {
 
 namespace {
 
-// Leaves out former spellings, and shows the arguments that main() takes before CLI11 sees them.
+// Shows the arguments that main() takes before CLI11 sees them.
 class HelpFormatter : public CLI::Formatter {
  public:
-  std::string make_subcommand(const CLI::App* command) const override {
-    return fmt::format("{:<{}}{}\n", "  " + command->get_name(), get_column_width(), command->get_description());
-  }
-  std::string make_option_name(const CLI::Option* option, bool is_positional) const override {
-    return option->get_lnames().size() > 1 ? option->get_name() : Formatter::make_option_name(option, is_positional);
-  }
   std::string make_usage(const CLI::App* command, std::string name) const override {
     std::string usage = Formatter::make_usage(command, std::move(name));
     if (command->get_name() == "trace") usage.insert(usage.find_last_not_of('\n') + 1, " [-- COMMAND...]");

@@ -58,13 +58,13 @@ def metadata(*words, check=True):
 
 
 def check_of(cluster):
-    done = metadata("check", "--master", cluster.masters(), "--json", check=False)
+    done = metadata("differences", "--master", cluster.masters(), "--json", check=False)
     assert done.returncode in (0, 3), done.stdout
     return json.loads(done.stdout)
 
 
 def import_into(cluster, dump):
-    metadata("import", dump, "--folder", os.path.join(cluster.dir, "master"), "--address", cluster.masters())
+    metadata("import", dump, "--directory", os.path.join(cluster.dir, "master"), "--address", cluster.masters())
 
 
 def restore_finished(cluster):
@@ -98,5 +98,5 @@ def addresses(cluster):
 
 def rescue(cluster, *more, check=True):
     servers = [word for address in addresses(cluster).values() for word in ("--server", address)]
-    return run([CAIRN, "rescue", "--folder", os.path.join(cluster.dir, "master"), "--address", cluster.masters(), *servers, *more],
+    return run([CAIRN, "rescue", "--directory", os.path.join(cluster.dir, "master"), "--address", cluster.masters(), *servers, *more],
                check=check)

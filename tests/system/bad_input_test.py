@@ -160,10 +160,10 @@ def names_command_no_terminal(cluster):
     for name, shown in names.items():
         path = mnt.encode() + b"/" + name
         os.mkdir(path)
-        for command in (["info"], ["goal", "get"], ["goal", "set"], ["why"], ["lock", "ls"], ["clone"]):
+        for command in (["info"], ["goal", "get"], ["goal", "set"], ["why"], ["lock", "list"], ["clone"]):
             args = [CAIRN, *command, path, *(["2"] if "set" in command else []), *([path + b"/x"] if "clone" in command else [])]
             said = on_terminal(args)
-            assert (b"no locks" if "ls" in command else shown) in said, f"{command}: {said}"
+            assert (b"no locks" if "list" in command else shown) in said, f"{command}: {said}"
             assert name == shown or name not in said, f"{command}: {said}"
             assert b"\x1b[31m" not in said and b"\r\ncairn: all is well" not in said, f"{command}: {said}"
         told = run([CAIRN, "info", "--json", path]).stdout
@@ -206,7 +206,7 @@ def servers_of_another_cluster_are_refused(cluster):
     other = type(cluster)(chunkservers=1)
     try:
         other.up()
-        run([CAIRN, "local", "down", "--dir", other.dir])
+        run([CAIRN, "local", "down", "--directory", other.dir])
         done = run([CHUNKSERVER, "--set", f"store.directories={other.dir}/chunks-1", "--set", f"chunkserver.masters={cluster.masters()}", "--set",
                     "chunkserver.listen=127.0.0.1:0"], check=False)
         assert done.returncode == 1 and "cluster" in done.stdout, f"status {done.returncode}: {done.stdout}"
@@ -260,7 +260,7 @@ def a_path_decides(cluster, other, path):
     os.environ["CAIRN_MASTERS"] = other.masters()
     refused([CAIRN, "goal", "set", path, "2"], 1, *ids, "CAIRN_MASTERS", path)
     del os.environ["CAIRN_MASTERS"]
-    for command in (["info"], ["why"], ["lock", "ls"], ["lock", "break"]):
+    for command in (["info"], ["why"], ["lock", "list"], ["lock", "break"]):
         refused([CAIRN, *command, path, "--master", other.masters()], 1, *ids, "--master", path)
     # The address of the right cluster, written differently.
     run([CAIRN, "info", path, "--master", cluster.masters().replace("127.0.0.1", "localhost")])

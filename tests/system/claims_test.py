@@ -19,7 +19,7 @@ def a_claim_moves_with_its_database(cluster):
     first = Mount(cluster, "a", "host=one")
     a, b = f"{first.path}/db", cluster.mount("b", "host=two") + "/db"
     os.mkdir(a)
-    assert cairn_json("claim", "show", b) == {"claim": None}
+    assert cairn_json("claim", "get", b) == {"claim": None}
     refused("only root", "claim", "take", a, uid=1000)
     cairn("claim", "take", a)
     assert sorted(session["host"] for session in cluster.status()["sessions"] if session["mountpoint"]) == ["one", "two"]
@@ -53,7 +53,7 @@ def a_claim_moves_with_its_database(cluster):
     new.execute("insert into t values (3)")
     assert new.execute("select x from t").fetchall() == [(1,), (3,)]
     new.close()
-    assert "two:" in cairn("claim", "show", a)
+    assert "two:" in cairn("claim", "get", a)
     cairn("trash", "set", b, "1d")
     os.unlink(f"{b}/mapped")
     refused("has claimed", "trash", "empty", a)

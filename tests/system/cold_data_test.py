@@ -284,7 +284,7 @@ def an_older_export_finds_the_parts(cluster):
         write(f"{mnt}/{name}", data)
     code(cluster, *(f"{mnt}/{name}" for name in files if name != "coded after"))
     dump = f"{cluster.folder}/dump"
-    metadata("export", dump, "--master", cluster.masters())
+    metadata("dump", dump, "--master", cluster.masters())
     cluster.kill("master")  # in a copy of a running master, the state can be ahead of the log
     shutil.copytree(f"{cluster.dir}/master", f"{cluster.folder}/old-master")
     cluster.up()
@@ -303,7 +303,7 @@ def an_older_export_finds_the_parts(cluster):
     cluster.start("master")
     wait_for("the chunkservers to be refused", lambda: any("is refused" in warning for warning in cluster.status()["warnings"]))
     lose_the_master(cluster)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
     import_into(cluster, dump)
     expect_recovered(cluster, files)
 
@@ -315,14 +315,14 @@ def servers_that_the_export_does_not_know_bring_their_parts_late(cluster):
     write(f"{mnt}/f", data)
     cairn("sync", mnt)
     dump = f"{cluster.folder}/dump"
-    metadata("export", dump, "--master", cluster.masters())
+    metadata("dump", dump, "--master", cluster.masters())
     cluster.up()
     write(f"{mnt}/unknown", data)
     code(cluster, f"{mnt}/f", f"{mnt}/unknown")
     wait_spread(f"{mnt}/f", f"{mnt}/unknown")
     cluster.umount(mnt)
     lose_the_master(cluster)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
     import_into(cluster, dump)
     for name in ("master", "chunkserver-1", "chunkserver-2", "chunkserver-3"):
         cluster.start(name)

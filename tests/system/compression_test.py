@@ -24,8 +24,8 @@ def restart(cluster, *options):
     """Also closes the segments. Returns a new mount, whose cache is empty."""
     for path in list(cluster.mounts):
         cluster.umount(path)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
-    run([CAIRN, "local", "up", "--dir", cluster.dir, *options])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
+    run([CAIRN, "local", "up", "--directory", cluster.dir, *options])
     return cluster.mount()
 
 

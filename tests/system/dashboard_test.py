@@ -183,7 +183,7 @@ def break_a_lock(page, cluster, mnt):
         page.click("mounts")
         page.shows(other)
         page.shows("/locked")
-        assert re.search(rf" {os.getpid()}  python\S*\s+/locked", cairn("lock", "ls", "--master", cluster.masters()))
+        assert re.search(rf" {os.getpid()}  python\S*\s+/locked", cairn("lock", "list", "--master", cluster.masters()))
         page.click("Break")
         page.shows("Break all locks of /locked?", "dialog")
         page.shows(f"python3, pid {os.getpid()} on", "dialog")

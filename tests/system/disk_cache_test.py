@@ -418,13 +418,13 @@ def older_metadata_does_not_bring_back_cached_data(cluster):
     dump, master = f"{cluster.folder}/dump", f"{cluster.dir}/master"
     cairn("warm", cache.path)
     with cache.unmounted():
-        cairn("metadata", "export", dump, "--master", cluster.masters())
+        cairn("metadata", "dump", dump, "--master", cluster.masters())
         with open(f"{other}/large", "r+b") as f:
             f.write(b"newer")
         cluster.umount(other)
         cluster.kill("master")
         shutil.rmtree(master)
-        cairn("metadata", "import", dump, "--folder", master, "--address", cluster.masters())
+        cairn("metadata", "import", dump, "--directory", master, "--address", cluster.masters())
         cluster.up()
     assert read(f"{cache.path}/large") == b"newer" + FILES["large"][5:]
 

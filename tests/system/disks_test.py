@@ -98,7 +98,7 @@ def a_missing_disk_is_named_and_the_others_serve(cluster):
     wait_for("a copy of each chunk on the two disks", lambda: sum(disks(cluster)[folder]["chunks"] for folder in (first, second)) >= 40)
     kept = disks(cluster)[first]["chunks"]
     assert 0 < kept < 40, f"{kept} chunks on the first disk"
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
 
     os.rename(second, f"{second}-unmounted")
     os.makedirs(second)  # the empty mount point of a disk that is not mounted
@@ -113,7 +113,7 @@ def a_missing_disk_is_named_and_the_others_serve(cluster):
     wait_for("the chunks of the disk that is left", lambda: disks(cluster)[first]["chunks"] >= kept)
     assert disks(cluster)[second]["chunks"] == 0, "the chunks of the missing disk are counted"
     cluster.umount(mnt)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
 
     os.rmdir(second)
     os.rename(f"{second}-unmounted", second)
@@ -216,7 +216,7 @@ def fsck_names_the_files_that_share_a_damaged_chunk(cluster):
         run([CAIRN, "clone", f"{mnt}/original", f"{mnt}/{name}"])
     write_synced(f"{mnt}/original", b"intact")
     cluster.umount(mnt)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
     for number in 1, 2, 3:
         damage(f"{cluster.dir}/chunks-{number}", data)
     cluster.up()

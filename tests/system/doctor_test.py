@@ -54,7 +54,7 @@ def a_delayed_disk_is_named_by_doctor_trace_and_top(cluster):
         wait_for("the doctor", lambda: "chunks-2 of chunkserver chunkserver-2.sock takes" in doctor(cluster)[1].get("slow_disk", ""))
 
         def bottleneck():
-            tests = json.loads(cairn("doctor", "--speed", link, "--seconds", "2", "--json"))["tests"]
+            tests = json.loads(cairn("doctor", "--speed", link, "--duration", "2", "--json"))["tests"]
             assert [test["name"] for test in tests] == ["large_write", "large_read", "small_files", "fsync"], tests
             return tests[-1]["bottleneck"]["text"] == f"chunkserver chunkserver-2.sock: disk {directory}"
 
@@ -82,7 +82,7 @@ def a_delayed_disk_is_named_by_doctor_trace_and_top(cluster):
 def a_measurement_shows_progress_and_cleans_up(cluster):
     cluster.up()
     mnt = cluster.mount()
-    with on_a_terminal([CAIRN, "doctor", "--speed", mnt, "--seconds", "600"]) as terminal:
+    with on_a_terminal([CAIRN, "doctor", "--speed", mnt, "--duration", "600"]) as terminal:
         terminal.shows(b"measuring [")
         terminal.shows(b" left")
         terminal.process.send_signal(signal.SIGINT)
@@ -115,7 +115,7 @@ def a_bundle_has_logs_but_no_secrets(cluster):
 
 
 def issue(cluster, role, name, days, out):
-    cairn("cluster", "issue", f"{cluster.dir}/tls", "--role", role, "--name", name, "--days", str(days), "--out", out, "--force")
+    cairn("cluster", "issue", f"{cluster.dir}/tls", "--role", role, "--name", name, "--valid-for", str(days), "--out", out, "--force")
 
 
 def certificates_that_end_soon_are_named_until_they_are_renewed(cluster):

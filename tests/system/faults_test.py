@@ -529,8 +529,8 @@ def what_is_started_again_from_the_mount_does_not_keep_it_busy(cluster):
     mnt = cluster.mount()
     cluster.kill("chunkserver-1")
     with open(f"{mnt}/f", "w") as f:
-        subprocess.run([CAIRN, "local", "up", "--dir", cluster.dir], cwd=mnt, pass_fds=[f.fileno()], check=True, stdout=subprocess.DEVNULL)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+        subprocess.run([CAIRN, "local", "up", "--directory", cluster.dir], cwd=mnt, pass_fds=[f.fileno()], check=True, stdout=subprocess.DEVNULL)
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
 
 
 def cairn_reports_and_ends_cleanly(cluster):
@@ -544,7 +544,7 @@ def cairn_reports_and_ends_cleanly(cluster):
     status = cluster.status()
     refused = run([CAIRN, "server", "remove", status["servers"][0]["server"], "--force", "--master", cluster.masters()], check=False)
     assert refused.returncode == 1 and "may still run" in refused.stdout, refused.stdout
-    for words in ("export list", "export list --json", "server disks", "metadata check", "metadata check --json", "fsck", "fsck --json"):
+    for words in ("export list", "export list --json", "server disks", "metadata differences", "metadata differences --json", "fsck", "fsck --json"):
         assert status["cluster"] in run([CAIRN, *words.split(), "--master", cluster.masters()]).stdout, words
     # A link given as an argument stands for its target; links found inside a directory do not.
     os.mkdir(f"{mnt}/dir")
@@ -569,8 +569,8 @@ def cairn_reports_and_ends_cleanly(cluster):
     run([CAIRN, "sync", mnt])
     os.truncate(f"{mnt}/f", 0)
     cluster.umount(mnt)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
-    assert run([CAIRN, "local", "status", "--dir", cluster.dir], check=False).returncode == 4
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
+    assert run([CAIRN, "local", "status", "--directory", cluster.dir], check=False).returncode == 4
     cluster.up()
     mnt = cluster.mount()
     assert os.path.getsize(f"{mnt}/f") == 0

@@ -76,7 +76,7 @@ def nothing_is_found_while_programs_work_and_servers_die(cluster):
     run([CAIRN, "sync", mnt])
     # The same with a metadata dump, without a cluster.
     dump = os.path.join(cluster.folder, "dump")
-    metadata("export", dump, "--master", cluster.masters())
+    metadata("dump", dump, "--master", cluster.masters())
     done = run([CAIRN, "fsck", "--file", dump])
     assert "no errors" in done.stdout and done.stdout.count("\n") == 1, done.stdout
     assert f"cluster {cluster.status()['cluster']}: " in done.stdout, done.stdout
@@ -98,9 +98,9 @@ def damage_is_found_and_repaired_under_a_mount(cluster):
     before = snapshot(f"{mnt}/tree")
     inode = {name: os.stat(f"{mnt}/{name}").st_ino for name in ("links", "lost", "unnamed", "hole")}
     dump = os.path.join(cluster.folder, "dump")
-    metadata("export", dump, "--master", cluster.masters())
+    metadata("dump", dump, "--master", cluster.masters())
     cluster.umount(mnt)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
 
     run([DAMAGE, dump, dump + ".bad", f"links={inode['links']},7", f"no-inode={inode['lost']}", "no-name=1,unnamed",
          f"no-place={inode['hole']},0"])

@@ -177,7 +177,7 @@ def a_master_that_moved_gets_no_others(cluster):
     cluster.master_count = 1
     cluster.up()
     old = cluster.masters()
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
     new, joining = free_address(), free_address()
     with master_process(os.path.join(cluster.dir, "master"), new), master_process(os.path.join(cluster.dir, "second"), joining, "--join"):
         wait_for("both", lambda: answers(cluster, new) and answers(cluster, joining))
@@ -271,7 +271,7 @@ def one_of_three_masters_is_left(cluster):
     folder = os.path.join(cluster.dir, left)
 
     def recover(*args):
-        return run([CAIRN, "master", "recover", "--folder", folder, *args], check=False)
+        return run([CAIRN, "master", "recover", "--directory", folder, *args], check=False)
 
     done = recover("--yes")
     assert done.returncode == 1 and "stop it first" in done.stdout, f"its master runs: {done.stdout}"
@@ -321,7 +321,7 @@ def one_of_three_masters_is_left(cluster):
         for name in lost:
             shutil.rmtree(os.path.join(cluster.dir, name))
         # An empty one must not create a new cluster, either.
-        run([CAIRN, "local", "up", "--dir", cluster.dir])
+        run([CAIRN, "local", "up", "--directory", cluster.dir])
         wait_for("three masters in order", lambda: in_order(cluster, 3))
         assert cluster.status()["inodes"] > 3, cluster.status()
         go_on([worker])
@@ -337,7 +337,7 @@ def local_up_replaces_a_master_whose_folder_is_lost(cluster):
     shutil.rmtree(os.path.join(cluster.dir, "master"))
     with open(f"{mnt}/file", "w") as f:  # the others continue
         f.write("x")
-    said = run([CAIRN, "local", "up", "--dir", cluster.dir]).stdout
+    said = run([CAIRN, "local", "up", "--directory", cluster.dir]).stdout
     assert "lost its directory" in said, said
     assert len(voters(cluster)) == 3, cluster.group()
     wait_for("three masters in order", lambda: in_order(cluster, 3))

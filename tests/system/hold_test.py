@@ -93,7 +93,7 @@ def a_held_mount_survives_its_pods(cluster):
 @three_masters
 def a_pod_that_comes_too_late_reports_the_losses(cluster):
     with Node(cluster, settings={}) as node:
-        servers, _ = node.prepare("local", "up", "--dir", cluster.dir)
+        servers, _ = node.prepare("local", "up", "--directory", cluster.dir)
         other = cluster.mount("other")
         pod, mount = node.pod()
         synced, unsynced = (os.open(f"{node.path}/{name}", os.O_RDWR | os.O_CREAT) for name in ("synced", "unsynced"))

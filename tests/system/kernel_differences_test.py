@@ -54,7 +54,7 @@ def daemons_keep_no_lock_of_their_caller(cluster):
     cluster.mounts.append(mountpoint)
     with open(f"{cluster.folder}/lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        cairn("local", "up", "--dir", cluster.dir, env=older(), pass_fds=[lock.fileno()])
+        cairn("local", "up", "--directory", cluster.dir, env=older(), pass_fds=[lock.fileno()])
         cairn("mount", cluster.masters(), mountpoint, env=older(), pass_fds=[lock.fileno()])
     with open(f"{cluster.folder}/lock") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -21,6 +21,7 @@ from support import races
 
 BIN = os.environ.get("CAIRN_BIN_DIR") or os.path.join(os.path.dirname(__file__), "..", "..", "build", "release", "bin")
 CAIRN = os.path.join(BIN, "cairn")
+DIRECTORY_OPTION = "--directory"  # upgrade_test changes these three for earlier releases
 # Seconds until a wait counts as a hang. A test that passes never waits this long, even on a slow and busy machine.
 PATIENCE = 180
 # The servers of Cluster.start(). They are children of this process, so tests/runner/measure.py cannot see their crashes.
@@ -114,7 +115,7 @@ class Cluster:
         """Creates a new cluster with these settings: {program: {section: {key: value as in TOML}}}. "chunkserver"
         applies to all of them."""
         self.up()
-        run([CAIRN, "local", "down", "--dir", self.dir])
+        run([CAIRN, "local", "down", DIRECTORY_OPTION, self.dir])
         for name in self.programs():
             folder = name.replace("chunkserver", "chunks")
             if not os.path.ismount(os.path.join(self.dir, folder)):
@@ -150,11 +151,11 @@ class Cluster:
             f.write(text.replace(f"disk_shared_by = {self.chunkservers}", "disk_shared_by = 1"))
 
     def up(self):
-        run([CAIRN, "local", "up", "--dir", self.dir, "--chunkservers", str(self.chunkservers), "--masters", str(self.master_count),
+        run([CAIRN, "local", "up", DIRECTORY_OPTION, self.dir, "--chunkservers", str(self.chunkservers), "--masters", str(self.master_count),
              *(["--tcp"] if self.tcp else [])])
 
     def programs(self):
-        out = run([CAIRN, "local", "status", "--dir", self.dir, "--json"], check=False).stdout
+        out = run([CAIRN, "local", "status", DIRECTORY_OPTION, self.dir, "--json"], check=False).stdout
         return {p["name"]: p for p in json.loads(out)["programs"]}
 
     def pid(self, name):

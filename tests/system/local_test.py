@@ -14,7 +14,7 @@ NOBODY = 65534
 
 
 def local(command, folder, *more):
-    done = run([CAIRN, "local", command, "--dir", folder, *more], check=False)
+    done = run([CAIRN, "local", command, "--directory", folder, *more], check=False)
     return done.returncode, done.stdout
 
 
@@ -24,7 +24,7 @@ def filled(cluster):
     with open(f"{mnt}/{FILE}", "w") as f:
         f.write(FILE)
     cluster.umount(mnt)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
 
 
 def check_whole(cluster):
@@ -83,7 +83,7 @@ def a_copy_is_refused_while_its_original_exists(cluster):
         assert status == 1 and copy in said and cluster.dir in said, f"{command}: {status}: {said}"
     assert all(program["running"] for program in cluster.programs().values())
     # The copy works in the original's place.
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
     shutil.rmtree(cluster.dir)
     cluster.dir = copy
     cluster.up()
@@ -95,7 +95,7 @@ def folders_of_an_earlier_release_go_on(cluster):
     as_released(cluster.dir)
     cluster.up()
     check_whole(cluster)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
     as_released(cluster.dir)
     copy = os.path.join(cluster.folder, "copy")
     shutil.copytree(cluster.dir, copy, ignore=shutil.ignore_patterns("*.sock"))
@@ -123,7 +123,7 @@ def a_cluster_that_was_moved_while_it_ran_is_stopped_first(cluster):
     moved(cluster, "elsewhere")
     status, said = local("up", cluster.dir)
     assert status == 1 and "local down" in said, said
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
     cluster.up()
 
 
@@ -139,19 +139,19 @@ def an_ordinary_user_can_write_to_a_new_cluster(cluster):
         run(args, user=NOBODY, group=NOBODY, extra_groups=[], env={"HOME": home, "CAIRN_RUN_DIR": f"{home}/run", "PATH": os.environ["PATH"]})
 
     with device_for_everybody():
-        as_nobody(CAIRN, "local", "up", "--dir", cluster.dir, "--mount", mnt)
+        as_nobody(CAIRN, "local", "up", "--directory", cluster.dir, "--mount", mnt)
         try:
             as_nobody("cp", "-a", "/usr/include/linux", mnt)
             as_nobody(CAIRN, "status", "--master", cluster.masters())
             as_nobody(CAIRN, "info", f"{mnt}/linux/fuse.h")
         finally:
-            as_nobody(CAIRN, "local", "down", "--dir", cluster.dir)
+            as_nobody(CAIRN, "local", "down", "--directory", cluster.dir)
 
 
 def a_dead_mount_is_mounted_again(cluster):
     cluster.up()
     mnt = cluster.mount()
-    again = ["local", "up", "--dir", cluster.dir, "--mount", os.path.relpath(mnt)]
+    again = ["local", "up", "--directory", cluster.dir, "--mount", os.path.relpath(mnt)]
     assert "already mounted" in run([CAIRN, *again]).stdout
     record = cluster.mount_pids(mnt)
     os.stat(mnt)  # the kernel's cache must not make the mount look alive
@@ -187,7 +187,7 @@ def kill_all_with_unwritten_data(cluster):
 
 def down_starts_servers_that_a_mount_needs(cluster):
     mnt = kill_all_with_unwritten_data(cluster)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
     assert not os.path.ismount(mnt) and not any(program["running"] for program in cluster.programs().values())
     cluster.up()
     check_whole(cluster)
@@ -214,7 +214,7 @@ def a_directory_may_have_quotes_and_backslashes(cluster):
 def a_mountpoint_may_have_a_newline(cluster):
     cluster.up()
     mnt = os.path.join(cluster.folder, "two\npid=1")
-    run([CAIRN, "local", "up", "--dir", cluster.dir, "--mount", mnt])
+    run([CAIRN, "local", "up", "--directory", cluster.dir, "--mount", mnt])
     try:
         for command in ("sync", "remount", "umount"):
             run([CAIRN, command, mnt])
@@ -256,7 +256,7 @@ def a_log_file_that_cannot_be_opened_is_named(cluster):
 def a_hung_master_ends_the_wait_after_a_minute(cluster):
     cluster.up()
     cluster.signal("master", signal.SIGSTOP)
-    done = run([CAIRN, "local", "up", "--dir", cluster.dir], check=False)
+    done = run([CAIRN, "local", "up", "--directory", cluster.dir], check=False)
     assert done.returncode == 1 and "came up within 60 s" in done.stdout, done.stdout
 
 

@@ -143,7 +143,7 @@ def locks_outlast_a_recovery_from_a_dump(cluster):
     cluster.kill("master")
     shutil.rmtree(f"{cluster.dir}/master")
     import_into(cluster, dump)
-    run([CAIRN, "local", "up", "--dir", cluster.dir])
+    run([CAIRN, "local", "up", "--directory", cluster.dir])
     assert 0 < locks(cluster)["/db/.snapshots/kept"] <= DAY_MS / 24
 
 

@@ -225,7 +225,7 @@ class Pair:
     def wait_for_waiters(self, count):
         """Waits until the masters know of this many processes that wait for a lock on the file."""
         def waiters():
-            listed = json.loads(run([CAIRN, "lock", "ls", os.path.join(self.mounts[1], "f"), "--json"]).stdout)["locks"]
+            listed = json.loads(run([CAIRN, "lock", "list", os.path.join(self.mounts[1], "f"), "--json"]).stdout)["locks"]
             return sum(lock["state"] == "waits" for lock in listed)
 
         wait_for(f"{count} waiters", lambda: waiters() == count)
@@ -407,12 +407,12 @@ def breaking_tells_the_holder(cluster):
         pair.wait_for_waiters(1)
         assert not two.ready()
         path = os.path.join(pair.mounts[1], "f")
-        listed = json.loads(run([CAIRN, "lock", "ls", path, "--json"]).stdout)["locks"]
+        listed = json.loads(run([CAIRN, "lock", "list", path, "--json"]).stdout)["locks"]
         assert [lock["state"] for lock in listed] == ["held", "waits"], listed
         assert listed[0]["mountpoint"] == pair.mounts[0] and listed[0]["pid"] == one.pid, listed
         assert listed[0]["host"] == socket.gethostname(), listed
         for name in (path, f"/proc/{two.pid}/fd/3"):
-            assert "exclusive" in run([CAIRN, "lock", "ls", name]).stdout
+            assert "exclusive" in run([CAIRN, "lock", "list", name]).stdout
         why = json.loads(run([CAIRN, "why", path, "--json"]).stdout)
         assert len(why["locks"]) == 2 and len(why["open"]) == 2, why
         assert pair.mounts[0] in run([CAIRN, "why", path]).stdout
@@ -425,7 +425,7 @@ def breaking_tells_the_holder(cluster):
         assert one.ask("write", "f", "late") == "EIO", "it has no lock"
         assert one.ask("set", "f", "u", 0, 0) == "ok"
         assert one.ask("write", "f", "x") == "ok"
-        assert run([CAIRN, "lock", "ls", os.path.join(pair.mounts[0], "missing")], check=False).returncode == 1
+        assert run([CAIRN, "lock", "list", os.path.join(pair.mounts[0], "missing")], check=False).returncode == 1
 
 
 SHORT_SCENES = [waits_and_signals, a_circle_of_two_mounts_is_a_deadlock, getlk_names_who_is_here, a_closed_descriptor_takes_its_process_locks,

@@ -74,7 +74,7 @@ def all_masters_lost_last_export_at_hand(cluster):
     dump = os.path.join(cluster.folder, "dump")
     try:
         wait_for("the workload to run", lambda: len(made) > 20)
-        metadata("export", dump, "--master", cluster.masters())
+        metadata("dump", dump, "--master", cluster.masters())
         count = len(made)
         wait_for("the workload to go on after the export", lambda: len(made) > count + 5)
     finally:
@@ -101,7 +101,7 @@ def all_masters_lost_last_export_at_hand(cluster):
 
     cluster.kill("master")
     shutil.rmtree(os.path.join(cluster.dir, "master"))
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
     import_into(cluster, dump)
     cluster.up()
     wait_for("every chunkserver to be heard", lambda: restore_finished(cluster))
@@ -164,7 +164,7 @@ def mounts_live_through_several_recoveries_from_one_export(cluster, recoveries=2
     write(f"{mnt}/file", "first")
     run([CAIRN, "sync", mnt])
     dump = os.path.join(cluster.folder, "dump")
-    metadata("export", dump, "--master", cluster.masters())
+    metadata("dump", dump, "--master", cluster.masters())
     other = cluster.mount("other")
     run([CAIRN, "snapshot", "create", mnt, "lost"])
     in_lost_snapshot = os.open(f"{other}/.snapshots/lost/file", os.O_RDONLY)
@@ -196,7 +196,7 @@ def a_damaged_export_is_refused_and_nothing_is_made(cluster):
     make_tree(f"{mnt}/tree", 3, 20)
     run([CAIRN, "sync", mnt])
     dump = os.path.join(cluster.folder, "dump")
-    metadata("export", dump, "--master", cluster.masters())
+    metadata("dump", dump, "--master", cluster.masters())
     folder = os.path.join(cluster.folder, "restored")
     with open(dump, "rb") as f:
         whole = f.read()
@@ -207,22 +207,22 @@ def a_damaged_export_is_refused_and_nothing_is_made(cluster):
         with open(bad, "wb") as f:
             f.write(data)
         for done in (metadata("verify", bad, check=False),
-                     metadata("import", bad, "--folder", folder, "--address", cluster.masters(), check=False)):
+                     metadata("import", bad, "--directory", folder, "--address", cluster.masters(), check=False)):
             assert done.returncode == 1 and "dump" in done.stdout, f"{what}: {done.returncode} {done.stdout}"
         assert not os.path.exists(folder), what
     # A directory with other contents must not be changed.
     os.mkdir(folder)
     with open(os.path.join(folder, "mine"), "w") as f:
         f.write("x")
-    done = metadata("import", dump, "--folder", folder, "--address", cluster.masters(), check=False)
+    done = metadata("import", dump, "--directory", folder, "--address", cluster.masters(), check=False)
     assert done.returncode == 1 and "not empty" in done.stdout, done.stdout
     assert os.listdir(folder) == ["mine"]
-    done = metadata("import", dump, "--folder", os.path.join(cluster.dir, "master"), "--address", cluster.masters(), check=False)
+    done = metadata("import", dump, "--directory", os.path.join(cluster.dir, "master"), "--address", cluster.masters(), check=False)
     assert done.returncode == 1, "a running master's directory was accepted"
     # No master: no file may be left behind.
     with socket.socket() as closed:  # holds a port on which nothing listens
         closed.bind(("127.0.0.1", 0))
-        done = metadata("export", os.path.join(cluster.folder, "none"), "--master", f"127.0.0.1:{closed.getsockname()[1]}", check=False)
+        done = metadata("dump", os.path.join(cluster.folder, "none"), "--master", f"127.0.0.1:{closed.getsockname()[1]}", check=False)
     assert done.returncode == 1 and not [n for n in os.listdir(cluster.folder) if n.startswith("none")]
     cluster.umount(mnt)
 
@@ -277,7 +277,7 @@ def every_master_and_every_export_lost(cluster):
     assert dumps_kept(cluster) == count, "a dump came in between: the test proves nothing"
     shutil.rmtree(os.path.join(cluster.dir, "master"))
     # A new master would start an empty cluster with the old chunks.
-    done = run([CAIRN, "local", "up", "--dir", cluster.dir], check=False)
+    done = run([CAIRN, "local", "up", "--directory", cluster.dir], check=False)
     assert done.returncode == 1 and f"cairn rescue --directory {cluster.dir}/master" in done.stdout, done.stdout
 
     found = json.loads(rescue(cluster, "--json").stdout)
@@ -399,7 +399,7 @@ def a_rescue_finds_what_an_import_has_missed(cluster):
     wait_for("a backup of the imported state", lambda: dumps_kept(cluster) > count)
     cluster.kill("master")
     shutil.rmtree(os.path.join(cluster.dir, "master"))
-    partial = run([CAIRN, "rescue", "--folder", f"{cluster.folder}/partial", "--address", cluster.masters(),
+    partial = run([CAIRN, "rescue", "--directory", f"{cluster.folder}/partial", "--address", cluster.masters(),
                    "--server", addresses(cluster)["chunkserver-1"]]).stdout
     assert partial.count("was left out") == 2, partial
     found = json.loads(rescue(cluster, "--json").stdout)
@@ -415,9 +415,9 @@ def a_chunkserver_is_lost_with_the_masters(cluster):
     run([CAIRN, "sync", mnt])
     before = snapshot(f"{mnt}/tree")
     dump = os.path.join(cluster.folder, "dump")
-    metadata("export", dump, "--master", cluster.masters())
+    metadata("dump", dump, "--master", cluster.masters())
     cluster.umount(mnt)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
     shutil.rmtree(os.path.join(cluster.dir, "master"))
     import_into(cluster, dump)
     for name in ("master", "chunkserver-1", "chunkserver-2"):
@@ -451,7 +451,7 @@ def newer_data_that_returns_late_is_not_given_up_unasked(cluster):
     cluster.kill("chunkserver-3")
     store(f"{mnt}/file", b"new", "r+b")
     cluster.umount(mnt)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
     shutil.rmtree(os.path.join(cluster.dir, "master"))
     import_into(cluster, dump)
     for name in ("master", "chunkserver-3"):

@@ -51,7 +51,7 @@ def the_manual_leads_to_a_failover_and_back(cluster):
         do("down --directory /var/lib/cairn-b")
     finally:
         for site in "ab":
-            attempt("local", "down", "--dir", f"{cluster.folder}/cairn-{site}")
+            attempt("local", "down", "--directory", f"{cluster.folder}/cairn-{site}")
 
 
 def two_services_follow_the_commands_for_an_emergency(cluster):
@@ -360,7 +360,7 @@ def the_trees_are_compared_after_a_recovery(cluster):
     source, mirror, dump = make_directory(f"{mount}/db"), f"{mount}/copy", f"{cluster.folder}/dump"
     write(f"{source}/file")
     pull_once(mirror, source)
-    cairn("metadata", "export", dump, "--master", cluster.masters())
+    cairn("metadata", "dump", dump, "--master", cluster.masters())
     cluster.kill("master")
     shutil.rmtree(f"{cluster.dir}/master")
     import_into(cluster, dump)

@@ -257,7 +257,7 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
 
     def certificate(days):
         folder = os.path.join(cluster.dir, "tls")
-        run([CAIRN, "cluster", "issue", folder, "--role", "chunkserver", "--name", "local", "--days", days, "--out", folder, "--force"])
+        run([CAIRN, "cluster", "issue", folder, "--role", "chunkserver", "--name", "local", "--valid-for", days, "--out", folder, "--force"])
 
     try:
         wait_for("all servers to be asked", lambda: prom.ready() and len(prom.series("up == 1")) == 4)

@@ -211,7 +211,7 @@ def umount_names_the_copies_of_a_mount(cluster):
         said = run([CAIRN, "umount", mnt]).stdout
         assert f"still mounted on {bound}, " in said and f"{mnt} in the mount namespace of process {container.pid} (cat)" in said, said
         os.mkdir(f"{bound}/still served")
-        run([CAIRN, "local", "down", "--dir", cluster.dir])
+        run([CAIRN, "local", "down", "--directory", cluster.dir])
         assert not os.path.ismount(bound)
     wait_ended("the mount's process", process)
 

@@ -14,8 +14,8 @@ USED = """
   test -d /etc/cairn/tls && getent passwd cairn && test -e /usr/share/bash-completion/completions/cairn
   test -e /usr/share/zsh/vendor-completions/_cairn
   for document in administration.md decisions/007-recalls.md monitoring/dashboard.json config/master.toml; do test -e /usr/share/doc/cairn/$document; done
-  cairn local up --dir /srv/cairn --mount /mnt
-  trap 'cairn local down --dir /srv/cairn' EXIT
+  cairn local up --directory /srv/cairn --mount /mnt
+  trap 'cairn local down --directory /srv/cairn' EXIT
   cp -a /usr/sbin /mnt/; cairn sync; diff -r --no-dereference /usr/sbin /mnt/sbin
   echo "a file" >/mnt/kept"""
 UPGRADED = """
@@ -25,9 +25,9 @@ UPGRADED = """
   dpkg --compare-versions "$before" gt "$(cairn --version | cut -d' ' -f2)"  # packages of 0.5.0 had no revision
   apt-get -q install -y ./later/cairn{,-master,-chunkserver}_*.deb
   for package in cairn{,-master,-chunkserver}; do dpkg --compare-versions "$(installed $package)" gt "$before"; done
-  cairn local up --dir /srv/cairn --mount /mnt
+  cairn local up --directory /srv/cairn --mount /mnt
   cat /mnt/kept
-  cairn local down --dir /srv/cairn
+  cairn local down --directory /srv/cairn
   systemctl enable cairn-master cairn-chunkserver@flash cairn-mount@mnt cairn-mirror@db
   apt-get -q purge -y cairn{,-master,-chunkserver}
   ! command -v cairn-master

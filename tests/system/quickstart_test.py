@@ -163,8 +163,8 @@ def the_programs_load_nothing_from_the_host(system):
     system.run(r"""
       printf 'openssl_conf=a\n[a]\nproviders=b\n[b]\nnull=c\n[c]\nactivate=1\n' >/tmp/openssl.cnf
       export OPENSSL_CONF=/tmp/openssl.cnf LD_LIBRARY_PATH=$(echo /lib/*-linux-gnu)
-      cairn local up --dir ~/tls --tcp
-      cairn local down --dir ~/tls""")
+      cairn local up --directory ~/tls --tcp
+      cairn local down --directory ~/tls""")
     output = system.run("grep systemd /etc/nsswitch.conf; LD_DEBUG=libs cairn quota set /mnt/cairn --user unknown --bytes 1G || true")
     loaded = re.findall("calling init: (.*)", output)
     assert "'unknown'" in output and "libnss" not in output and loaded and all(path.startswith(system.clone) for path in loaded), output

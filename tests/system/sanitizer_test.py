@@ -130,7 +130,7 @@ def no_report_of_a_sanitizer(cluster):
     assert not os.path.exists(f"{mnt}/first"), "the removal is not seen on the other mount"
     for path in (mnt, other):
         cluster.umount(path)
-    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    run([CAIRN, "local", "down", "--directory", cluster.dir])
 
     found = {os.path.basename(path): open(path, errors="replace").read() for path in glob.glob(f"{reports}/*")}
     assert not found, "\n".join(f"{name}:\n{text}" for name, text in found.items())

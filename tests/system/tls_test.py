@@ -364,7 +364,7 @@ def a_role_opens_its_methods_and_no_others(cluster):
     address = cluster.masters()
     done = run([CAIRN, "status", "--master", address], check=False, env={**os.environ, **only_looks})
     assert done.returncode in (0, 3), done.stdout  # a busy machine may cause warnings
-    export = [CAIRN, "metadata", "export", "--master", address, os.path.join(cluster.folder, "dump")]
+    export = [CAIRN, "metadata", "dump", "--master", address, os.path.join(cluster.folder, "dump")]
     refused(export, only_looks, "administrator's certificate", "cairn cluster issue")
     # 'cairn local up' replaces certificates that are missing.
     for end in (".crt", ".key"):
@@ -452,7 +452,7 @@ def who_is_revoked_is_shut_out_at_once(cluster):
     run([CAIRN, "sync", theirs])
     done = run([CAIRN, "cluster", "revoke", "laptpo", "--master", cluster.masters()]).stdout
     assert "'laptpo'" in done and "check the spelling" in done, done
-    done = run([CAIRN, "client", "revoke", "laptop", "--master", cluster.masters()]).stdout
+    done = run([CAIRN, "cluster", "revoke", "laptop", "--master", cluster.masters()]).stdout
     assert "disconnected 1 mounts" in done and "spelling" not in done, done
     assert len(cluster.status()["sessions"]) == 1
     for command in ("cluster", "client"):  # the previous name

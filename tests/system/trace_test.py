@@ -78,7 +78,7 @@ def locks_and_a_missing_leader_are_named(cluster):
     with open(f"{one}/f", "w") as held, ThreadPoolExecutor() as pool:
         fcntl.flock(held, fcntl.LOCK_EX)
         waiting = pool.submit(run, ["flock", f"{two}/f", "true"])
-        wait_for("the waiter", lambda: "waits" in cairn("lock", "ls", f"{one}/f"))
+        wait_for("the waiter", lambda: "waits" in cairn("lock", "list", f"{one}/f"))
         fcntl.flock(held, fcntl.LOCK_UN)
         waiting.result(PATIENCE)
         assert [call["program"] for call in past(two) if waits([call], "lock")] == ["flock"], past(two)
@@ -96,7 +96,7 @@ def an_interrupted_wait_for_a_lock_is_named_and_is_not_latency(cluster):
     with open(f"{mnt}/f", "w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
         with running(["flock", f"{mnt}/f", "true"]) as waiter:
-            wait_for("the waiter", lambda: "waits" in cairn("lock", "ls", f"{mnt}/f"))
+            wait_for("the waiter", lambda: "waits" in cairn("lock", "list", f"{mnt}/f"))
             cairn("top", mnt, "--json")  # takes a second, and the mount goes on counting
             waiter.kill()
             waiter.wait(PATIENCE)

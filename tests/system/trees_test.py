@@ -76,12 +76,12 @@ def a_metadata_dump_has_all_of_it(cluster):
 
     expected = settings()
     dump = f"{cluster.folder}/dump"
-    cairn("metadata", "export", dump, "--master", cluster.masters())
+    cairn("metadata", "dump", dump, "--master", cluster.masters())
     summary = cairn_json("metadata", "verify", dump)
     assert sum(summary["kinds"].values()) == summary["records"] and "unknown" not in summary["kinds"], summary
     cairn("fsck", "--file", dump)
     cluster.umount(mount)
-    cairn("local", "down", "--dir", cluster.dir)
+    cairn("local", "down", "--directory", cluster.dir)
     shutil.rmtree(f"{cluster.dir}/master")
     import_into(cluster, dump)
     cluster.up()

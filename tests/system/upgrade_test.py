@@ -59,6 +59,8 @@ class Mixed(Cluster):
     def use(self, programs):
         """Selects the programs for the next starts."""
         local_cluster.BIN, local_cluster.CAIRN = programs, os.path.join(programs, "cairn")
+        is_new = "--directory" in run([local_cluster.CAIRN, "local", "up", "--help"]).stdout  # since 0.6.0
+        local_cluster.DIRECTORY_OPTION = "--directory" if is_new else "--dir"
 
     def told(self):
         done = run([os.path.join(NEW, "cairn"), "status", "--master", self.masters(), "--json"], check=False)
@@ -301,12 +303,12 @@ def old_data_is_compressed_and_then_refused(cluster, old, old_mount):
     write(f"{old_mount}/tree/text", text)
     expected = describe(f"{old_mount}/tree")
     cluster.umount(old_mount)
-    run([local_cluster.CAIRN, "local", "down", "--dir", cluster.dir])
+    run([local_cluster.CAIRN, "local", "down", "--directory", cluster.dir])
     config = f"{cluster.dir}/config/chunkserver-1.toml"
     old_config = f"{config}.old"
     write(old_config, read(config))
     cluster.use(NEW)
-    cairn("local", "up", "--dir", cluster.dir, "--compress")
+    cairn("local", "up", "--directory", cluster.dir, "--compress")
     wait_for("the compressor", lambda: cluster.told()["space"]["saved_bytes"] > len(text) / 2)
     cluster.kill("chunkserver-1")
     done = run([f"{old}/cairn-chunkserver", "--config", old_config], check=False)
@@ -322,8 +324,8 @@ def old_lists_locks_and_compression_survive(cluster, old, old_mount):
     text = b"".join(b"line %d\n" % number for number in range(1_000_000)) * 12
     write(f"{tree}/text", text)
     cluster.umount(old_mount)
-    run([old_cairn, "local", "down", "--dir", cluster.dir])
-    run([old_cairn, "local", "up", "--dir", cluster.dir, "--compress"])
+    run([old_cairn, "local", "down", "--directory", cluster.dir])
+    run([old_cairn, "local", "up", "--directory", cluster.dir, "--compress"])
     mount = Mount(cluster, os.path.basename(old_mount))
     run([old_cairn, "trash", "set", tree, "1d"])
     run([old_cairn, "changes", "on", tree])

@@ -3,7 +3,7 @@
 . "$(dirname "$0")/common.sh"
 CAIRN_BIN=${CAIRN_BIN:-$(cd "$(dirname "$0")/../../.." && pwd)/build/release/bin}
 if [ -x "$CAIRN_BIN/cairn" ] && [ -d "$PEERS/cairn/data" ]; then
-  "$CAIRN_BIN/cairn" local down --dir "$PEERS/cairn/data" || true
+  "$CAIRN_BIN/cairn" local down --directory "$PEERS/cairn/data" || true
 fi
 unmount "$PEERS/cairn/mnt"
 if [ "${1:-}" = --wipe ]; then rm -rf "$PEERS/cairn"; fi

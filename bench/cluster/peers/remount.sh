@@ -9,7 +9,7 @@ case ${1:-} in
   cairn)
     CAIRN_BIN=${CAIRN_BIN:-$(cd "$(dirname "$0")/../../.." && pwd)/build/release/bin}
     "$CAIRN_BIN/cairn" umount "$PEERS/cairn/mnt"
-    "$CAIRN_BIN/cairn" local up --dir "$PEERS/cairn/data" --mount "$PEERS/cairn/mnt";;
+    "$CAIRN_BIN/cairn" local up --directory "$PEERS/cairn/data" --mount "$PEERS/cairn/mnt";;
   cairn-three-masters) b=$PEERS/three-masters; PEERS=$b CAIRN_BIN=$b/bin exec "$0" cairn;;
   other-cairn) PEERS=$PEERS/other CAIRN_BIN=$OTHER_BIN exec "$0" cairn;;
   moosefs)

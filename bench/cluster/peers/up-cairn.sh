@@ -7,7 +7,7 @@
 CAIRN_BIN=${CAIRN_BIN:-$(cd "$(dirname "$0")/../../.." && pwd)/build/release/bin}
 [ -x "$CAIRN_BIN/cairn" ] || die "no $CAIRN_BIN/cairn: build with 'cmake --preset release && cmake --build --preset release' first"
 mkdir -p "$PEERS/cairn/mnt"
-"$CAIRN_BIN/cairn" local up --dir "$PEERS/cairn/data" ${CAIRN_TCP:+--tcp} ${CAIRN_COMPRESS:+--compress} \
+"$CAIRN_BIN/cairn" local up --directory "$PEERS/cairn/data" ${CAIRN_TCP:+--tcp} ${CAIRN_COMPRESS:+--compress} \
   --masters "${CAIRN_MASTER_COUNT:-1}" --mount "$PEERS/cairn/mnt"
 mounted "$PEERS/cairn/mnt" || die "cairn local up did not mount $PEERS/cairn/mnt"
 echo "cairn up: $PEERS/cairn/mnt (goal 3)"

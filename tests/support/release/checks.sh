@@ -40,7 +40,7 @@ mount_process() { sed -n 's/^pid=//p' "$(run_file "$1")"; }
 
 a_cluster_starts_whatever_openssl_cnf_says() {
   printf 'openssl_conf = top\n[top]\nproviders = list\n[list]\nnull = null\n[null]\nactivate = 1\n' >/tmp/openssl.cnf
-  OPENSSL_CONF=/tmp/openssl.cnf cairn local up --tcp --dir /tmp/cluster --mount $a
+  OPENSSL_CONF=/tmp/openssl.cnf cairn local up --tcp --directory /tmp/cluster --mount $a
 }
 
 a_mount_keeps_no_file_of_its_caller() {
@@ -135,7 +135,7 @@ the_trace_names_errors() { cairn trace $a -- sh -c "rmdir $a/tree; true" 2>&1 | 
 the_cluster_is_healthy_and_stops() {
   eventually cairn status
   cairn umount $b
-  cairn local down --dir /tmp/cluster
+  cairn local down --directory /tmp/cluster
 }
 
 mounts() {
@@ -149,7 +149,7 @@ mounts() {
 
 # ---------------------------------------------------------------- stores
 
-store_up() { cairn local up --dir /srv/store --chunkservers 6 --mount $a; }
+store_up() { cairn local up --directory /srv/store --chunkservers 6 --mount $a; }
 only_parts_are_left() {
   cairn info --json $a/cold/data | grep -q '"cold": *"coded"' && cairn status --json | grep -q '"garbage": *0[,}]'
 }
@@ -166,7 +166,7 @@ a_store_is_written() {
   cairn sync
   cairn goal set -r --now $a/cold 4+2
   eventually only_parts_are_left
-  cairn local down --dir /srv/store
+  cairn local down --directory /srv/store
 }
 
 has_its_sums() { (cd "$1" && sha256sum -c /srv/sums); }
@@ -187,7 +187,7 @@ missing_parts_are_decoded() {
     cairn umount $b
     store_up
   done
-  cairn local down --dir /srv/store
+  cairn local down --directory /srv/store
 }
 
 write_store() { check a_store_is_written; }

@@ -13,7 +13,7 @@ ALL_ROLES = {"client", "admin", "chunkserver", "master"}
 ROLES_OF_CALLERS = {"kAnybody": ALL_ROLES, "kClients": {"client", "admin", "master"}, "kAdmins": {"admin", "master"},
                     "kChunkservers": {"chunkserver"}, "kMasters": {"master"}, "kGroup": {"master", "admin"}}
 # cairn-master sends the requests of these commands.
-RUN_ELSEWHERE = {"cmd_metadata.cc": ["master/restore/rescue.cc"], "cmd_cluster.cc": ["fs/cli/cmd_client.cc", "fs/cli/cmd_finalize.cc"],
+RUN_ELSEWHERE = {"cmd_metadata.cc": ["master/restore/rescue.cc"], "cmd_cluster.cc": ["fs/cli/cmd_revoke.cc", "fs/cli/cmd_finalize.cc"],
                  "cmd_join.cc": ["fs/admin/setup/master_join.cc"]}
 # A local cluster has its own certificates.
 LOCAL_CLUSTER = ("cmd_local.cc", "local_cluster.cc", "top_directory.cc")

@@ -5,7 +5,7 @@ import re
 import unittest
 from pathlib import Path
 
-from help_texts import FORMER_SPELLING, help_of, subcommands
+from help_texts import help_of, subcommands
 
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
 DOCUMENTS = ["README.md", *sorted(str(path.relative_to(SOURCE)) for folder in ("docs", "docs/internals") for path in (SOURCE / folder).glob("*.md"))]
@@ -91,11 +91,6 @@ class DocumentedCommands(unittest.TestCase):
             whole = any(not word.startswith("-") for word in arguments) and not any("{}{}" in word or word == "..." for word in arguments)
             with self.subTest(source=source, command=" ".join(words)):
                 self.assertEqual(faults_of(command, arguments, whole), [])
-
-    def test_only_the_pages_on_upgrades_have_former_spellings(self):
-        found = [(name, words) for name in DOCUMENTS if not name.startswith(("docs/upgrade", "docs/older-releases", "docs/internals/"))
-                 for words in FORMER_SPELLING.findall((SOURCE / name).read_text())]
-        self.assertEqual(found, [])
 
 
 if __name__ == "__main__":

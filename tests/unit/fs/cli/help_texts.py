@@ -9,9 +9,6 @@ from pathlib import Path
 PROGRAMS = Path(os.environ["CAIRN_BIN_DIR"])
 PATIENCE = 180  # seconds until a wait counts as a hang
 GROUPS = ["Start", "Use", "Operate", "Repair", "Look up"]
-# An option counts only in a command of Cairn or alone, because other programs have options with these names.
-FORMER_SPELLING = re.compile(r"\block ls\b|\bclaim show\b|(?:cairn |`)metadata (?:export|check)\b|\bcairn client\b"
-                             r"|(?:\bcairn [^`|\n]*|quickstart.sh |`|,|^  )--(?:folder|dir|days|seconds)(?![\w-])", re.M)
 
 
 @cache

@@ -11,7 +11,7 @@ import unittest
 from datetime import date
 from pathlib import Path
 
-from help_texts import FORMER_SPELLING, GROUPS, commands, help_of, subcommands
+from help_texts import GROUPS, commands, help_of, subcommands
 
 PROGRAMS = Path(os.environ["CAIRN_BIN_DIR"])
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
@@ -79,22 +79,7 @@ class Spellings(unittest.TestCase):
             command, _, options = line.partition(":")
             text = help_of("cairn", *command.split())
             self.assertNotIn("SUBCOMMAND", text, command)
-            for hidden in set(options.split()) - set(re.findall(r"(?m)(?:^  |,)(-[\w-]+)", text)):
-                # The first unknown option is reported, and nothing runs.
-                self.assertNotIn(f"unknown option '{hidden}'", cairn(*command.split(), f"{hidden}=1", "--no-such-option").stderr, command)
-
-    def test_former_names_lead_to_the_same_command(self):
-        for former, shown in (("lock ls", "lock list"), ("claim show", "claim get"), ("metadata export", "metadata dump"),
-                              ("metadata check", "metadata differences")):
-            self.assertEqual(help_of("cairn", *former.split()), help_of("cairn", *shown.split()))
-            self.assertEqual(cairn("help", *former.split()).stdout, help_of("cairn", *shown.split()))
-
-    def test_former_ones_are_not_shown(self):
-        for words in commands():
-            self.assertNotRegex(help_of("cairn", *words), FORMER_SPELLING)
-        for text in (cairn("completion", "bash").stdout, cairn("health").stderr, help_of("cairn", "lock"), help_of("cairn")):
-            self.assertNotRegex(text, r"\b(client|ls)\b")
-        self.assertIn("did you mean '--directory'?", cairn("rescue", "--foldr").stderr)
+            self.assertLessEqual(set(options.split()), set(re.findall(r"(?m)(?:^  |,)(-[\w-]+)", text)), command)
 
 
 class Times(unittest.TestCase):
@@ -117,7 +102,7 @@ class Times(unittest.TestCase):
     def test_a_number_alone_still_counts_the_days_of_a_certificate(self):
         with tempfile.TemporaryDirectory() as folder:
             cairn("cluster", "init", folder)
-            for name, option in (("a", "--days=14"), ("b", "--valid-for=2w")):
+            for name, option in (("a", "--valid-for=14"), ("b", "--valid-for=2w")):
                 cairn("cluster", "issue", folder, "--role", "client", "--name", name, option)
                 shown = json.loads(cairn("cluster", "show", f"{folder}/issued/client-{name}", "--json").stdout)
                 expires = next(date.fromisoformat(one["expires"][:10]) for one in shown if one["name"] == name)

@@ -1,5 +1,4 @@
-// cairn cluster revoke|revoked: shuts out mounts, commands and servers by the name in their certificates. `cairn
-// client` is the former name.
+// cairn cluster revoke|revoked: shuts out mounts, commands and servers by the name in their certificates.
 #include <cstdio>
 #include <fmt/format.h>
 #include <memory>
@@ -99,13 +98,6 @@ void add_revoke_commands(CLI::App& parent, Action& action) {
       return run_with_masters("cluster revoke", arguments->masters, revoke_name, arguments->name, arguments->json);
     });
   }
-}
-
-void add_client_commands(CLI::App& app, Action& action) {
-  CLI::App* client = app.add_subcommand("client", "Former name of 'cairn cluster revoke' and 'cairn cluster revoked'");
-  client->require_subcommand(1);
-  add_revoke_commands(*client, action);
-  client->group("");  // last, or its commands would be hidden in its own help
 }
 
 }  // namespace cairn
