@@ -94,7 +94,7 @@ endfunction()
 
 # Release builds find the errors of a simulation in a fraction of the time. Sanitizers check memory accesses, which
 # differ little between seeds, and not at all when a seed runs twice. So the preset asan runs only the first seed,
-# and none of the single seeds that have found a fault.
+# and none of the single seeds that mutations name.
 function(cairn_seeds_test NAME)
   cmake_parse_arguments(PARSE_ARGV 1 arg "VARIANT" "PROGRAM;SEED;COUNT;LONG" "ARGS")
   cairn_refuse_unknown(cairn_seeds_test)
