@@ -1,4 +1,4 @@
-# Cairn's build. Presets: release, dev, debug, asan, ubsan, tsan, fuzz, arm64 (CMakePresets.json). For the
+# Cairn's build. Presets: release, debug, asan, ubsan, tsan, fuzz, arm64 (CMakePresets.json). For the
 # tests, see docs/internals/testing.md.
 cmake_minimum_required(VERSION 4.4)
 project(Cairn VERSION 0.8.0 DESCRIPTION "A distributed filesystem" LANGUAGES C CXX)

@@ -21,7 +21,7 @@ Without options, runs the quick tier: all unit tests and simulations, some seeds
 These select from the quick tier and from that of CI. With --ci, the sanitizers run too; with --long, the long tests.
   --changed [COMMIT]  tests that the changes since COMMIT can affect (default: the uncommitted changes)
   -R REGEX            tests whose name matches, without checking the style first
-  --preset NAME       tests in this preset: release, dev, debug, asan, ubsan, tsan or arm64
+  --preset NAME       tests in this preset: release, debug, asan, ubsan, tsan or arm64
 
   --fix               format the new lines of C++ first
   --record            write the measured times into tests/costs.txt

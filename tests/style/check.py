@@ -178,7 +178,7 @@ class Check:
         return [text for text in told if text is not None]
 
     def includes(self) -> None:
-        """A batch or a precompiled header hides a missing include, until the preset dev compiles the source alone."""
+        """A batch or a precompiled header hides a missing include, until the preset debug compiles the source alone."""
         commands = ROOT / self.build / "compile_commands.json"
         entries = json.loads(commands.read_text()) if commands.exists() else []
 

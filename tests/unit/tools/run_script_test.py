@@ -13,7 +13,7 @@ EVERYTHING = SMALL | {"large_test", "script_test"}
 
 class RunScript(SmallProject):
     def selected(self, *options):
-        return set(re.findall(r"Test +#\d+: (\S+)", self.run_tests("--preset", "dev", "--no-system", *options)))
+        return set(re.findall(r"Test +#\d+: (\S+)", self.run_tests("--preset", "debug", "--no-system", *options)))
 
     def ran(self, tier):
         """The names of the tests in each preset."""
@@ -110,7 +110,7 @@ class RunScript(SmallProject):
             script.stdout.read()
 
     def test_a_name_that_matches_nothing_fails(self):
-        self.assertIn("FAILED: no test ran", self.run_tests("--preset", "dev", "-R", "misspelled", status=1))
+        self.assertIn("FAILED: no test ran", self.run_tests("--preset", "debug", "-R", "misspelled", status=1))
 
     def test_changed_selects_what_a_change_can_affect(self):
         for name, expected in (("notes.md", set()), ("large/value.h", {"large_test"}), ("small/CMakeLists.txt", SMALL),
@@ -126,7 +126,7 @@ class RunScript(SmallProject):
     def test_changed_builds_only_what_it_runs(self):
         self.write("small/small.cc", "int status() { return 1 - 1; }\n")
         self.assertEqual(self.selected("--changed"), SMALL)
-        self.assertFalse((self.root / "build/dev/tests/large_test").exists())
+        self.assertFalse((self.root / "build/debug/tests/large_test").exists())
 
     def test_an_unknown_commit_is_refused(self):
         self.assertIn("--changed misspelled: git knows no such commit", self.run_tests("--changed", "misspelled", status=2))
