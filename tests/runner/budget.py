@@ -67,7 +67,12 @@ def is_batch(item: Item) -> bool:
     return ":" not in item.name
 
 
+def may_lack_rows() -> set[Item]:
+    return costs.tests(BUILDS) - costs.tests(BUILDS, "^system$")
+
+
 def check(table: Table) -> int:
+    table.charge(may_lack_rows())
     found = faults(table, costs.tests(BUILDS) | set(filter(is_batch, costs.objects(BUILDS, "release").values())))
     print("processor minutes:", ", ".join(f"{tier} {table.sum(tier) / 60:.1f} of {limit / 60:.1f}" for tier, limit in table.limits.items()))
     for fault in found:
@@ -76,6 +81,7 @@ def check(table: Table) -> int:
 
 
 def compare(table: Table, results: Path) -> None:
+    table.charge(may_lack_rows())
     measured = costs.measured_tests(results, {item for item in table.seconds if item.kind == "test"})
     if not measured:
         return
@@ -109,6 +115,8 @@ def record(table: Table, results: Path) -> None:
     for item, seconds in scaled(table, measured, results).items():
         if item not in table.seconds or abs(seconds - table.seconds[item]) > 0.2 + table.seconds[item] / 10:
             table.seconds[item] = seconds
+    flat = may_lack_rows()
+    table.seconds = {item: seconds for item, seconds in table.seconds.items() if item not in flat or seconds >= costs.SMALL_SECONDS}
     table.write(TABLE)
     print(f"recorded {len(measured)} times; this machine needs {factor:.2f} s for a second of the table")
     for item in sorted(existing - set(table.seconds)):

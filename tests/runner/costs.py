@@ -12,6 +12,9 @@ from select_tests import output_of, registered_tests
 TIERS = ("programs", "quick", "ci")
 PRESETS = ("release", "asan", "tsan")
 PRESET_OF_LABEL = {"asan": "asan", "threads": "tsan"}
+# A shorter test has no row, unless it is a system test. It is charged the mean of such tests.
+SMALL_SECONDS = 2
+FLAT_SECONDS = 0.35
 PROGRAMS = ("bin/cairn", "bin/cairn-master", "bin/cairn-chunkserver")
 
 
@@ -49,17 +52,21 @@ class Table:
         rows = [f"{item.tier:8} {item.preset:7} {item.kind:5} {item.name:56} {self.seconds[item]:6.1f}" for item in items]
         path.write_text("\n".join([*self.head, *rows, ""]))
 
+    def charge(self, tests: set[Item]) -> None:
+        """Gives the flat rate to those of these tests that have no row."""
+        self.seconds = dict.fromkeys(tests, FLAT_SECONDS) | self.seconds
+
     def sum(self, tier: str) -> float:
         return sum(seconds for item, seconds in self.seconds.items() if item.tier == tier)
 
 
-def tests(builds: Path) -> set[Item]:
+def tests(builds: Path, label: str = ".") -> set[Item]:
     """The tests that CI runs. The labels in the preset release also tell which tests the other presets run."""
     items = set()
-    for name, properties in registered_tests(builds / "release", ["-LE", "^long$"]).items():
+    for name, properties in registered_tests(builds / "release", ["-L", label, "-LE", "^long$"]).items():
         labels = properties["LABELS"]
         items.add(Item("quick" if "quick" in labels else "ci", "release", "test", name))
-        items |= {Item("ci", preset, "test", name) for label, preset in PRESET_OF_LABEL.items() if label in labels}
+        items |= {Item("ci", preset, "test", name) for mark, preset in PRESET_OF_LABEL.items() if mark in labels}
     return items
 
 
