@@ -177,11 +177,9 @@ cairn_seeds_test(sim_survival_seeds PROGRAM cairn_sim SEED 1 COUNT 36 ARGS --sur
 cairn_seeds_test(sim_lost_survivor_seed PROGRAM cairn_sim SEED 57400884 COUNT 1 ARGS --survival)
 cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 2 ARGS --survival --twice)
 # An operator acts on the status, on df, and on the answers to stops, maintenances and drains.
-cairn_seeds_test(sim_operator_seeds PROGRAM cairn_sim SEED 1 COUNT 40 LONG 300 ARGS --survival --operator)
+cairn_seeds_test(sim_operator_seeds PROGRAM cairn_sim SEED 1 COUNT 41 LONG 300 ARGS --survival --operator)
 # A stop would leave too few chunkservers for the min_copies of one directory.
 cairn_seeds_test(sim_operator_other_minimum_seed PROGRAM cairn_sim SEED 127 COUNT 1 ARGS --survival --operator)
-# A drain and a maintenance meet.
-cairn_seeds_test(sim_operator_drain_status_seed PROGRAM cairn_sim SEED 56 COUNT 1 ARGS --survival --operator)
 # Drains or maintenances leave too few chunkservers for writers.
 cairn_seeds_test(sim_operator_few_takers_seed PROGRAM cairn_sim SEED 55 COUNT 1 ARGS --survival --operator)
 # The only copy of an open chunk is on a chunkserver that is drained.
