@@ -20,8 +20,8 @@ import struct
 import subprocess
 import threading
 
-from hold_test import Node
 from local_cluster import CAIRN, PATIENCE, STEADY, main, run, single_master, wait_ended, wait_for
+from support.held_mounts import Node
 from support.hosts import hide_other_mounts
 from support.restarts import LONG_SESSIONS_NO_ELECTIONS, Mount
 from support.tree_tools import fails, read, write
