@@ -20,4 +20,9 @@ WallTime wall_time_now() {
   return WallTime{read_clock(CLOCK_REALTIME).count()};
 }
 
+Duration processor_time_of(pid_t process) {
+  clockid_t clock{};
+  return ::clock_getcpuclockid(process, &clock) == 0 ? read_clock(clock) : Duration();
+}
+
 }  // namespace cairn

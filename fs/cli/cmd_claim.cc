@@ -124,8 +124,7 @@ void add_claim_commands(CLI::App& app, Action& action) {
   add_change("take", ClaimChange::kTake, "Refuse the changes of all other mounts");
   add_change("offer", ClaimChange::kOffer, "Keep the claim only until another mount takes it");
   add_change("release", ClaimChange::kRelease, "Let all mounts change the directory again");
-  set_action(*add("get", "Show which mount has the claim"), action,
-             [arguments] { return show_claim(*arguments); });
+  set_action(*add("get", "Show which mount has the claim"), action, [arguments] { return show_claim(*arguments); });
   set_action(*add("list", "List the claims of a directory and below it"), action,
              [arguments] { return print_claims(*arguments); });
 }

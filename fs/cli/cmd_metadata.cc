@@ -201,8 +201,7 @@ Task<int> accept_restored(RealWorld& world, std::vector<Address> masters) {
 }
 
 void add_new_master_options(CLI::App& command, MetadataArguments& arguments) {
-  command
-      .add_option("--directory", arguments.folder, "Directory for the new master: empty, or not yet created")
+  command.add_option("--directory", arguments.folder, "Directory for the new master: empty, or not yet created")
       ->required();
   command.add_option("--address", arguments.address, "Address of the new master: HOST:PORT")->required();
 }

@@ -1,12 +1,12 @@
 #include "fs/mount/hang_watch.h"
 
 #include <algorithm>
-#include <ctime>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "common/base/log.h"
+#include "common/runtime/boot_clock.h"
 #include "fs/fuse/callers/proc_file.h"
 
 namespace cairn {
@@ -18,13 +18,6 @@ constexpr size_t kRequestsLogged = 10;
 // Stopped by a signal or a debugger, and able to continue.
 bool is_held(const std::string& status) {
   return status.contains("\nState:\tT") || status.contains("\nState:\tt");
-}
-
-Duration processor_time_of(pid_t process) {
-  clockid_t clock{};
-  timespec used{};
-  if (::clock_getcpuclockid(process, &clock) == 0) ::clock_gettime(clock, &used);
-  return std::chrono::seconds(used.tv_sec) + std::chrono::nanoseconds(used.tv_nsec);
 }
 
 }  // namespace
@@ -42,7 +35,7 @@ int HangWatch::look() {
     still_ = {};
     return 0;
   }
-  // On an overloaded machine, a successor would be no faster, and too many failures in a row lose the unsynced data.
+  // On an overloaded machine, each successor would fail too. The mount would then lose its unsynced data.
   const bool is_runnable = status.contains("\nState:\tR");
   still_ += is_runnable ? std::clamp(processor_time_ - earlier, Duration(), kLookPeriod) : kLookPeriod;
   if (!was_logged && still() >= looks_until_logged_) log_where_it_stands(status);
