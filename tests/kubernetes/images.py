@@ -49,8 +49,9 @@ def tools_layer():
     programs = {f"bin/{name}": shutil.which(name) for name in TOOLS}
     programs |= {path: path for path in [f"{postgresql}/bin/{name}" for name in POSTGRESQL]}
     data = [f"{postgresql}/lib/plpgsql.so", f"{postgresql}/lib/dict_snowball.so", postgresql.replace("/lib/", "/share/"), "/usr/share/zoneinfo/Etc"]
+    data.append("/etc/ld.so.cache")  # GCC's libraries may lie outside the loader's default path
     applets = set(subprocess.check_output(["busybox", "--list"], text=True).split()) - set(TOOLS)
-    return layer_of(programs | dict(zip(data, data)), programs.values(), sorted(applets),
+    return layer_of(programs | dict(zip(data, data)), [*programs.values(), "./libwhole_ids.so"], sorted(applets),
                     {"etc/passwd": "postgres:x:999:999::/:/bin/sh\n", "etc/profile": f"PATH=$PATH:{postgresql}/bin\n"})
 
 
