@@ -180,7 +180,9 @@ def a_lost_node_cannot_write(lab, cairn):
         before = shell("second", "echo x > /data/new; sha256sum /data/file")
     finally:
         run(["ip", "link", "set", "node1", "up"])
-    until("the old pod to be refused", lambda: any("Read-only" in line for line in errors()) or "Running" not in kubectl("get", "pod/first"))
+    until("the old pod to be refused", lambda: errors() or "Running" not in kubectl("get", "pod/first"))  # EIO, for its lost lock
+    if "Running" in kubectl("get", "pod/first"):
+        assert "Read-only" in shell("first", "! touch /data/late 2>&1")
     assert shell("second", "sha256sum /data/file") == before
     assert "node2" in cairn.condition("first", "data").message
 
