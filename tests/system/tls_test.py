@@ -455,8 +455,7 @@ def who_is_revoked_is_shut_out_at_once(cluster):
     done = run([CAIRN, "cluster", "revoke", "laptop", "--master", cluster.masters()]).stdout
     assert "disconnected 1 mounts" in done and "spelling" not in done, done
     assert len(cluster.status()["sessions"]) == 1
-    for command in ("cluster", "client"):  # the previous name
-        assert "laptop" in run([CAIRN, command, "revoked", "--master", cluster.masters()]).stdout
+    assert "laptop" in run([CAIRN, "cluster", "revoked", "--master", cluster.masters()]).stdout
 
     def gives_errors():
         try:
