@@ -121,7 +121,7 @@ def a_master_waits_for_its_disk(cluster):
     settings = [f"--set=master.folder={disk}/master", f"--set=master.listen={address}", "--set=tls.mode=off"]
     prepare = [*settings, "--init", "--prepare"]
     for words in (prepare, [*settings, f"--set=master.group={address}"], [*settings, "--init"], [*settings, "--join"],
-                  ["import", "dump", "--directory", f"{disk}/master", "--address", address]):
+                  ["import", "dump", "--folder", f"{disk}/master", "--address", address]):
         done = run([*with_fstab, *words], check=False)
         assert done.returncode == 1 and f"{disk}, but it is not mounted" in done.stdout, (words, done.stdout)
         assert os.listdir(disk) == []
