@@ -40,7 +40,7 @@ struct ChunkServerSettings {
   ScrubberOptions scrubber;
   uint64_t connection_memory_bytes = 64 * kMiB;
   uint32_t connections_max = 4096;
-  std::string program;  // "cairn-chunkserver 0.1.0"
+  std::string program;  // "cairn-chunkserver 0.8.0"
   // Set if the process runs further chunkservers, for disks with other labels: the ids of those that have started.
   std::optional<std::vector<ServerId>> others_here;
   // As in ServerAgentOptions.

@@ -234,7 +234,7 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   request.space = space();
   const bool parts_were_apart = request.space.parts_apart;
   request.proof = proof_.value();
-  request.builds_parts = true;
+  request.builds_parts = true;  // for 0.7.0
   request.level = kReleaseLevel;
   master.losses = proof_.losses();
   auto answer = co_await typed_call(master.client, std::move(request), call_options());
@@ -256,11 +256,6 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   log_info("agent.registered", "master={} cluster={} term={} incarnation={}", to_string(master.client.address()),
            reply.cluster, reply.term, kept_.incarnation);
   proof_.heard(reply.proof, master.losses);
-  if (!reply.lists_chunks) {
-    Result<void> reported = co_await send_report(master);
-    if (!reported) co_return reported;
-    ever_accepted_ = true;
-  }
   // Otherwise the leader's listing does it.
   if (reply.proof != 0 && store_.disks().size() > 1 && !std::exchange(places_known_, true)) tasks_.spawn(find_places());
   master.known = true;
@@ -330,36 +325,9 @@ Task<Result<void>> ServerAgent::keep(MastersState masters) {
   co_return Result<void>();
 }
 
-Task<Result<void>> ServerAgent::send_report(Master& master) {
-  ChunkId after{};
-  bool first = true;
-  bool last = false;
-  uint64_t chunks = 0;
-  while (!last) {
-    Result<ChunkPage> page = co_await store_.list(after, kReportPageChunks);
-    if (!page) co_return page.error().in("listing the chunks");
-    last = page->last;
-    ChunkReportRequest request{
-        .server = store_.identity().server, .incarnation = kept_.incarnation, .first = first, .last = last};
-    if (!page->chunks.empty()) after = page->chunks.back().chunk;
-    chunks += page->chunks.size();
-    request.chunks = std::move(page->chunks);
-    first = false;
-    auto told = co_await typed_call(master.client, std::move(request), call_options());
-    if (!told) co_return told.error().in("reporting chunks");
-    // Send heartbeats during a long report, so that the masters do not consider this server down.
-    if (!last && world_.clock().now() >= master.next_heartbeat) {
-      Result<bool> again = co_await beat_once(master);
-      if (!again) co_return again.error();
-    }
-  }
-  log_info("agent.reported", "master={} chunks={}", to_string(master.client.address()), chunks);
-  co_return Result<void>();
-}
-
 Task<void> ServerAgent::find_places() {
   for (ChunkId after; !tasks_.stop_requested();) {
-    const Result<ChunkPage> page = co_await store_.list(after, kReportPageChunks);
+    const Result<ChunkPage> page = co_await store_.list(after, kListPageChunks);
     if (!page || page->last || page->chunks.empty()) co_return;
     after = page->chunks.back().chunk;
   }

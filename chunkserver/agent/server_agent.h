@@ -1,6 +1,6 @@
 // ServerAgent connects this chunkserver to its masters. It registers with the leader, and sends heartbeats with free
-// space and bad chunks. Leaders up to 0.3.0 also get a list of all chunks. It passes the leader's answers (cluster,
-// term, log time, keys) to ChunkAccess; a new term is made durable first.
+// space and bad chunks. It passes the leader's answers (cluster, term, log time, keys) to ChunkAccess; a new term is
+// made durable first.
 //
 // Each master has its own task, so a master that does not answer delays no other. Without a leader, the agent asks all
 // masters every tenth of a second, so that a new leader knows its chunkservers almost immediately. It learns the
@@ -49,7 +49,7 @@ inline constexpr Duration kLearnMastersEvery = std::chrono::seconds(2);
 // After this long without a leader, writers may have continued without the server.
 inline constexpr Duration kCaughtUpFor = std::chrono::seconds(5);
 inline constexpr size_t kMastersKnownMax = 32;     // a group has at most five
-inline constexpr size_t kReportPageChunks = 4096;  // about 300 KiB per message
+inline constexpr size_t kListPageChunks = 4096;
 inline constexpr size_t kBadChunksPerHeartbeat = 4096;
 // More bad chunks at once mean a lost disk. The leader then compares all chunks, and finds them missing.
 inline constexpr size_t kBadChunksMax = 65536;
@@ -60,7 +60,7 @@ struct ServerAgentOptions {
   std::vector<Address> masters;
   std::string address;               // address of this chunkserver for others
   std::string domain;                // failure domain
-  std::string program;               // "cairn-chunkserver 0.1.0"
+  std::string program;               // "cairn-chunkserver 0.8.0"
   std::vector<std::string> folders;  // data directories, each with a STATE file
   std::vector<std::string> labels;   // labels that files can prefer
   // Current limit for copies between chunkservers. May be empty.
@@ -122,7 +122,6 @@ class ServerAgent {
   void disconnected(Master& master);
   Task<void> learn_masters(Master& master);
   Task<Result<void>> register_with(Master& master);
-  Task<Result<void>> send_report(Master& master);
   // Lists all chunks, so that a store with several directories learns where each one is.
   Task<void> find_places();
   // Sends heartbeats until the master needs a new registration.

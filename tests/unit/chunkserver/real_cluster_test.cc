@@ -24,13 +24,11 @@ class RealClusterTest : public testing::Test {
   RealClusterTest() {
     std::string name = testing::TempDir() + "cairn-chunks-XXXXXX";
     folder_ = ::mkdtemp(name.data());
-    script_.on_report = [this] { reported_.notify_all(); };
   }
   ~RealClusterTest() override { std::filesystem::remove_all(folder_); }
 
   Task<void> start() {
     master_ = std::make_unique<ScriptedMaster>(*world_, script_, "tcp:127.0.0.1:0");
-    script_.reports.clear();
     servers_.clear();
     for (size_t i = 0; i < kServers; ++i) {
       ChunkServerSettings settings;
@@ -45,11 +43,8 @@ class RealClusterTest : public testing::Test {
       Result<void> started = co_await servers_.back()->start();
       if (!started) ADD_FAILURE() << started.error().message();
     }
-    while (script_.reports.size() < kServers)
-      co_await reported_.wait();
-    // A server repeats its report if the answer is late, so another one may still be starting.
     for (auto& server : servers_) {
-      while (server->health().failed_with(ErrorCode::kOverload))
+      while (server->reported_to() == 0 || server->health().failed_with(ErrorCode::kOverload))
         co_await wait_a_moment();
     }
     RpcClientOptions options;
@@ -86,7 +81,7 @@ class RealClusterTest : public testing::Test {
     return buffer;
   }
 
-  Task<void> wait_a_moment() { (void)co_await reported_.wait_until(world_->clock(), world_->clock().now() + 100ms); }
+  Task<void> wait_a_moment() { (void)co_await written_.wait_until(world_->clock(), world_->clock().now() + 100ms); }
   // The replica was not reached in time, or has stopped waiting for the writes before this one.
   static bool came_too_late(const ReplicaAck& ack) {
     const auto code = static_cast<ErrorCode>(ack.error);
@@ -119,7 +114,7 @@ class RealClusterTest : public testing::Test {
         EXPECT_EQ(ack.error, 0) << ack.context;
     }
     ++*done;
-    reported_.notify_all();
+    written_.notify_all();
   }
   Task<void> expect_everything_on(size_t server) {
     for (uint64_t sequence = 1; sequence <= kPieces; ++sequence) {
@@ -141,7 +136,7 @@ class RealClusterTest : public testing::Test {
     for (uint64_t sequence = 1; sequence <= kPieces; ++sequence)
       writes.spawn(write_one(sequence, &done));
     while (done < kPieces)
-      co_await reported_.wait();
+      co_await written_.wait();
     co_await writes.stop();
     for (size_t i = 0; i < kServers; ++i) {
       ChunkSyncRequest request{{{capability(), kRealChunk, 1, kPieces, servers_[i]->incarnation()}}};
@@ -167,7 +162,7 @@ class RealClusterTest : public testing::Test {
   std::string folder_;
   MasterScript script_;
   std::unique_ptr<RealWorld> world_ = RealWorld::make({});
-  Condition reported_{world_->executor()};
+  Condition written_{world_->executor()};
   std::unique_ptr<ScriptedMaster> master_;
   std::vector<std::unique_ptr<ChunkServer>> servers_;
   std::vector<std::unique_ptr<RpcClient>> clients_;

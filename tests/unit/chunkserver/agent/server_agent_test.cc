@@ -9,7 +9,7 @@
 namespace cairn {
 namespace {
 
-TEST(ServerAgent, TellsTheMasterWhoItIsAndWhatItHolds) {
+TEST(ServerAgent, TellsTheMasterWhoItIs) {
   ChunkCluster cluster(1);
   cluster.start();
   MasterScript& master = cluster.master();
@@ -22,8 +22,6 @@ TEST(ServerAgent, TellsTheMasterWhoItIsAndWhatItHolds) {
   EXPECT_EQ(first.incarnation, 1u);
   EXPECT_GT(first.space.free_bytes, 0u);
   EXPECT_EQ(first.space.disks.size(), 1u) << "'cairn server disks' must show the disk before the first heartbeat";
-  ASSERT_EQ(master.reports.size(), 1u);
-  EXPECT_TRUE(master.reports[0].first && master.reports[0].last);
   cluster.write({0}, 1, 0, "data");
   ASSERT_EQ(cluster.sync(0, 1, 1).error, 0);
   cluster.restart_server(0, Crash::kPower);
@@ -33,10 +31,7 @@ TEST(ServerAgent, TellsTheMasterWhoItIsAndWhatItHolds) {
   EXPECT_EQ(second.server, first.server);
   EXPECT_EQ(second.incarnation, 2u);
   EXPECT_NE(second.boot_id, first.boot_id);
-  ASSERT_EQ(master.reports.size(), 2u);
-  ASSERT_EQ(master.reports[1].chunks.size(), 1u);
-  EXPECT_EQ(master.reports[1].chunks[0].chunk, kChunk);
-  EXPECT_FALSE(master.reports[1].chunks[0].verified);
+  EXPECT_EQ(second.space.chunks, 1u);
 }
 
 TEST(ServerAgent, OfASharedDiskItTellsItsShare) {
@@ -48,38 +43,6 @@ TEST(ServerAgent, OfASharedDiskItTellsItsShare) {
   EXPECT_EQ(told.total_bytes, space.total_bytes / 4);
   EXPECT_GT(told.free_bytes, 0u);
   EXPECT_LE(told.free_bytes, space.total_bytes / 4);
-}
-
-TEST(ServerAgent, LongReportComesInPages) {
-  ChunkCluster cluster(1);
-  cluster.start();
-  constexpr uint64_t kChunks = 2 * kReportPageChunks + 10;
-  cluster.node(0).spawn([](ChunkStore& store) -> Task<void> {
-    for (uint64_t i = 1; i <= kChunks; ++i) {
-      ChunkWrite empty{.chunk = ChunkId(i), .version = 1, .sequence = 1, .kind = WriteKind::kTruncate};
-      (void)co_await store.write(std::move(empty), kNever);
-    }
-  }(cluster.server(0).store()));
-  ASSERT_TRUE(cluster.sim().run_until([&] { return cluster.server(0).store().space().chunks >= kChunks; }, 30s));
-  cluster.master().reports.clear();
-  cluster.master().register_again = true;
-  ASSERT_TRUE(cluster.sim().run_until(
-      [&] { return !cluster.master().reports.empty() && cluster.master().reports.back().last; }, 30s));
-  const auto& reports = cluster.master().reports;
-  ASSERT_EQ(reports.size(), 3u);
-  ChunkId previous;
-  uint64_t chunks = 0;
-  for (size_t i = 0; i < reports.size(); ++i) {
-    EXPECT_EQ(reports[i].first, i == 0);
-    EXPECT_EQ(reports[i].last, i == 2);
-    EXPECT_EQ(reports[i].incarnation, 1u);
-    for (const ReplicaStatus& status : reports[i].chunks) {
-      EXPECT_GT(status.chunk, previous);
-      previous = status.chunk;
-      ++chunks;
-    }
-  }
-  EXPECT_EQ(chunks, kChunks);
 }
 
 TEST(ServerAgent, NothingIsServedBeforeAMasterHasAnswered) {
@@ -135,14 +98,11 @@ TEST(ServerAgent, HeartbeatsComeAtTheIntervalThatTheMasterNames) {
   EXPECT_EQ(cluster.master().heartbeats.back().space.stores, 1u);
 }
 
-TEST(ServerAgent, MasterThatHasForgottenItIsToldEverythingAgain) {
+TEST(ServerAgent, ItRegistersAgainWithAMasterThatHasForgottenIt) {
   ChunkCluster cluster(1);
   cluster.start();
-  cluster.write({0}, 1, 0, "data");
   cluster.master().register_again = true;
-  ASSERT_TRUE(cluster.sim().run_until([&] { return cluster.master().reports.size() == 2; }, 5s));
-  EXPECT_EQ(cluster.master().registrations.size(), 2u);
-  EXPECT_EQ(cluster.master().reports[1].chunks.size(), 1u);
+  EXPECT_TRUE(cluster.sim().run_until([&] { return cluster.master().registrations.size() == 2; }, 5s));
 }
 
 TEST(ServerAgent, OlderTermIsNotBelievedAfterARestartEither) {
@@ -191,8 +151,9 @@ TEST(ServerAgent, MasterThatWasAddedLaterIsRegisteredWith) {
   ASSERT_TRUE(cluster.sim().run_until([&] { return !added.registrations.empty(); }, 4s));
   cluster.master_node().crash(Crash::kProcess);
   cluster.sim().run_for(1s);
+  added.registrations.clear();
   added.refuse.reset();  // it wins an election
-  EXPECT_TRUE(cluster.sim().run_until([&] { return !added.reports.empty(); }, 300ms));
+  EXPECT_TRUE(cluster.sim().run_until([&] { return !added.registrations.empty(); }, 300ms));
   node.crash(Crash::kProcess);
 }
 
@@ -203,9 +164,9 @@ TEST(ServerAgent, MasterThatIsBackIsToldAtOnce) {
   cluster.master_node().crash(Crash::kProcess);
   cluster.sim().run_for(2s);
   cluster.master().register_again = true;
-  cluster.master().reports.clear();
+  cluster.master().registrations.clear();
   cluster.start_master();
-  EXPECT_TRUE(cluster.sim().run_until([&] { return !cluster.master().reports.empty(); }, 300ms));
+  EXPECT_TRUE(cluster.sim().run_until([&] { return !cluster.master().registrations.empty(); }, 300ms));
 }
 
 TEST(ServerAgent, CapabilityThatRanOutBeforeARestartStaysSo) {

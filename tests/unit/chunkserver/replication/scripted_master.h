@@ -2,7 +2,6 @@
 // requests there.
 #pragma once
 
-#include <functional>
 #include <gtest/gtest.h>
 #include <optional>
 #include <string>
@@ -31,8 +30,6 @@ struct MasterScript {
 
   std::vector<RegisterServerRequest> registrations;
   std::vector<HeartbeatRequest> heartbeats;
-  std::vector<ChunkReportRequest> reports;
-  std::function<void()> on_report;
 };
 
 class ScriptedMaster {
@@ -41,7 +38,6 @@ class ScriptedMaster {
       : script_(script), rpc_(world, {.hello = {.program = "master"}}) {
     add_handler(rpc_, this, &ScriptedMaster::enrol);
     add_handler(rpc_, this, &ScriptedMaster::heartbeat);
-    add_handler(rpc_, this, &ScriptedMaster::report);
     add_handler(rpc_, this, &ScriptedMaster::status);
     Result<Address> address = rpc_.listen(*parse_address(listen));
     EXPECT_TRUE(address);
@@ -65,11 +61,6 @@ class ScriptedMaster {
   }
   Task<Result<MasterStatusReply>> status(MasterStatusRequest, RpcRequest) {
     co_return MasterStatusReply{.cluster = script_.cluster, .leading = true, .members = script_.members};
-  }
-  Task<Result<EmptyReply>> report(ChunkReportRequest request, RpcRequest) {
-    script_.reports.push_back(std::move(request));
-    if (script_.on_report) script_.on_report();
-    co_return EmptyReply{};
   }
 
   MasterScript& script_;
