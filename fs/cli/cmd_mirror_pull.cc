@@ -18,9 +18,7 @@ namespace {
 
 void print_keep_change(const MirrorArguments& arguments, const mirror::KeepChange& change) {
   const std::string start = arguments.place.path + ": --keep ";
-  if (!change.is_stored && arguments.pull.options.keep) complain(start + "is not stored until all masters run 0.6.0");
-  if (change.is_stored && arguments.pull.options.once &&
-      !mirror::check_kept_count(change.rules, arguments.pull.options.every_ms))
+  if (arguments.pull.options.once && !mirror::check_kept_count(change.rules, arguments.pull.options.every_ms))
     complain(start +
              "is stored, but keeps too many snapshots for a pull without --once, which now needs its own --keep");
   if (!change.before && change.expiring == 0) return;

@@ -56,12 +56,6 @@ Result<MirrorState> SiteInfo::with_name(const std::string& snapshot) const {
                fmt::format("it has no snapshot '{}'; 'cairn snapshot list' shows the names", snapshot));
 }
 
-Result<void> SiteInfo::check_upgraded(const std::string& feature) const {
-  if (upgraded) return {};
-  return Error(ErrorCode::kNotSupported,
-               feature + " needs version 0.6.0 on all masters, but one is older or down: see 'cairn master status'");
-}
-
 uint64_t SiteInfo::age_ms(const MirrorState& state) const {
   return static_cast<uint64_t>(std::max<int64_t>(now - state.current_at, 0) / 1'000'000);
 }
@@ -173,8 +167,6 @@ Task<Result<SiteInfo>> Site::info() {
     Result<MirrorInfoReply> page =
         co_await ask<MirrorInfoReply>(Method<MirrorInfoRequest>::kId, cairn::encode(request));
     if (page.failed_with(ErrorCode::kStale)) co_return Error(ErrorCode::kStale, "the directory was removed");
-    if (page.failed_with(ErrorCode::kNotSupported))
-      co_return Error(ErrorCode::kNotSupported, "the masters run an older version than 0.5.0: upgrade them");
     if (!page) co_return page.error();
     if (!options_.path.empty() && page->path != options_.path)
       co_return Error(ErrorCode::kStale, fmt::format("the directory {} was moved to {}", options_.path, page->path));
@@ -185,16 +177,12 @@ Task<Result<SiteInfo>> Site::info() {
   }
 }
 
-// A leader of 0.5.0 ignores the question, and answers with the directory's name.
 Task<Result<SettingsByPath>> Site::settings(uint64_t epoch) {
   SettingsByPath all;
   for (MirrorInfoRequest request{.settings_of = epoch};;) {
     const Result<MirrorInfoReply> page =
         co_await ask<MirrorInfoReply>(Method<MirrorInfoRequest>::kId, cairn::encode(request));
     if (!page) co_return page.error();
-    if (!page->name.empty())
-      co_return Error(ErrorCode::kNotSupported,
-                      "--with-settings needs masters of 0.6.0: upgrade them, or leave it out");
     for (const DirectorySettings& settings : page->settings)
       all.emplace(settings.path, settings);
     if (page->next_settings == 0) co_return all;
@@ -202,7 +190,6 @@ Task<Result<SettingsByPath>> Site::settings(uint64_t epoch) {
   }
 }
 
-// A leader up to 0.6.0 ignores the question, so its answer lists none.
 Task<Result<void>> Site::report_replaced(uint64_t epoch) {
   if (!options_.replaced) co_return Result<void>();
   for (MirrorInfoRequest request{.replaced_since = epoch};;) {

@@ -39,8 +39,6 @@ struct SiteInfo : MirrorInfoReply {
   Result<MirrorState> with_name(const std::string& snapshot) const;
 
   MirrorPhase phase() const { return phase_of(mirror); }
-  // kNotSupported unless all masters run 0.6.0. `feature` is the subject of the message.
-  Result<void> check_upgraded(const std::string& feature) const;
 
   uint64_t age_ms(const MirrorState& state) const;
   // The live inode of one in a snapshot.

@@ -34,8 +34,8 @@ Result<void> check_can_be_adopted(const Site& site, const SiteInfo& info, bool a
 
 Task<Result<void>> take_for_resync(Site& site, bool adopt) {
   const Result<SiteInfo> info = co_await site.info();
-  Result<void> done = info ? info->check_upgraded("a resync") : info.error();
-  if (!done) co_return done;
+  if (!info) co_return info.error();
+  Result<void> done;
   if (info->phase() != MirrorPhase::kWritable && info->phase() != MirrorPhase::kDemoting) {
     done = co_await site.apply({.change = MirrorChange::kTake, .force = true});
     co_return done;

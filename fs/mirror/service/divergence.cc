@@ -48,10 +48,8 @@ Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal, c
   const MirrorState base = info.base() != nullptr ? *info.base() : MirrorState();
   std::string text = fmt::format("the source does not have this mirror's newest state ({})", base.name);
   text += common != nullptr ? ". Their last common state is " + common->name : ", nor any other of its states";
-  const bool is_kept = info.upgraded || info.phase() != MirrorPhase::kReceiving;
-  const std::string follow = fmt::format(
-      "run {}, and pull again. That {}", common != nullptr ? site.revert_command(common) : site.command("resync"),
-      is_kept ? "keeps the newest state as a snapshot" : "lets the newest state expire");
+  const std::string follow = fmt::format("run {}, and pull again. That keeps the newest state as a snapshot",
+                                         common != nullptr ? site.revert_command(common) : site.command("resync"));
   if (base.name.starts_with("before-resync-"))
     return {ErrorCode::kConflict,
             text + ". That snapshot was taken here, so no source has it. To follow the source, " + follow};
@@ -73,8 +71,8 @@ Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal, c
               site.command("promote", "--force") + ", and then 'cairn mirror failback' on the directory there";
     }
     return {ErrorCode::kConflict,
-            fmt::format("{}. Only if the other site has taken over, run {} with the same --from. If that site has "
-                        "taken over but runs 0.5.0, {}",
+            fmt::format("{}. Only if the other site has taken over, run {} with the same --from. To do that in single "
+                        "steps, {}",
                         text, site.command("failback", common != nullptr ? "" : "--resync"), follow)};
   }
   return {ErrorCode::kConflict,

@@ -9,7 +9,7 @@
 namespace cairn::mirror {
 
 // At the source: adds what it knows about the cause. Without a common state, `common` becomes the state that the mirror
-// has last confirmed. A mirror of 0.5.0 does not find that state, and ignores the message.
+// has last confirmed.
 void explain_divergence(const SiteInfo& source, const std::string& mirror, Refusal& refusal);
 // At the mirror: kConflict, with advice.
 // `answering`: the name of the source that has refused; empty: unknown.

@@ -139,9 +139,7 @@ Task<Result<FailbackPlan>> plan_failback(Site& site, const SiteInfo* info, const
                     plan.source +
                         " is empty, and has no state in common with this directory: check --from, and the data there. "
                         "Only if it is to replace the data here, first create a file in it");
-  } else if (options->resync) {
-    allowed = info->check_upgraded("--resync");
-  } else {
+  } else if (!options->resync) {
     allowed = Error(ErrorCode::kNotFound,
                     fmt::format("it has no state in common with {}. Add --resync: that keeps the content here as a "
                                 "snapshot, reads both trees, and fetches what differs",

@@ -49,10 +49,7 @@ Task<Result<MirrorPin>> forget(Site& site, std::string name, bool force) {
 }
 
 Task<Result<void>> accept_damage(Site& site) {
-  const Result<SiteInfo> info = co_await site.info();
-  Result<void> done = info ? info->check_upgraded("this command") : info.error();
-  if (done) done = co_await site.apply({.change = MirrorChange::kAccept});
-  co_return done;
+  return site.apply({.change = MirrorChange::kAccept});
 }
 
 }  // namespace cairn::mirror

@@ -7,8 +7,7 @@
 
 namespace cairn::mirror {
 
-// Drops the pin of this mirror, and returns it. Without `force`: kBusy if the mirror keeps pulling. Masters of 0.5.0 do
-// not know that.
+// Drops the pin of this mirror, and returns it. Without `force`: kBusy if the mirror keeps pulling.
 Task<Result<MirrorPin>> forget(Site& site, std::string name, bool force);
 // Ends the warning that the directory was promoted with damage.
 Task<Result<void>> accept_damage(Site& site);

@@ -62,7 +62,7 @@ KeepChange describe_keep_change(const SiteInfo& info, const std::vector<KeepRule
   const std::vector<size_t> anyway = expired_snapshots(arrivals, info.keep.value_or(MirrorKeep()).rules, 0);
   std::vector<size_t> expiring = expired_snapshots(arrivals, rules, 0);
   std::erase_if(expiring, [&anyway](size_t one) { return std::ranges::binary_search(anyway, one); });
-  return {.before = info.keep, .rules = rules, .expiring = expiring.size(), .is_stored = info.upgraded};
+  return {.before = info.keep, .rules = rules, .expiring = expiring.size()};
 }
 
 // Under short rules, the next round can delete the newest state before the request arrives.
@@ -71,7 +71,6 @@ Task<Result<std::string>> keep_state(Site& site, std::string name, bool release)
   for (int attempt = 1;; ++attempt) {
     const Result<SiteInfo> info = co_await site.info();
     if (!info) co_return info.error();
-    if (const Result<void> able = info->check_upgraded("keeping a state"); !able) co_return able.error();
     if (name.empty() && info->base() == nullptr)
       co_return Error(ErrorCode::kInvalid, info->mirror ? "it has no complete state yet" : "it is not a mirror");
     const Result<MirrorState> state = info->with_name(name.empty() ? info->base()->name : name);

@@ -26,7 +26,6 @@ struct KeepChange {
   std::optional<MirrorKeep> before;
   std::vector<KeepRule> rules;
   size_t expiring = 0;     // snapshots that only the new rules do not keep
-  bool is_stored = false;  // false: a master runs 0.5.0, so each round carries the rules
 };
 KeepChange describe_keep_change(const SiteInfo& info, const std::vector<KeepRule>& rules);
 

@@ -1,5 +1,5 @@
 // What has changed in a directory since one of its states. Only reads, and takes no snapshot, so it misses changes that
-// a mount has not yet sent. Masters of 0.5.0 cannot compare a writable directory: kStale. Event-loop thread only.
+// a mount has not yet sent. Event-loop thread only.
 #pragma once
 
 #include <cstdint>

@@ -85,12 +85,6 @@ uint64_t age_on_arrival_ms(const Begin& begin, int64_t now, Duration since_reque
   return std::min(by_clocks_ms, begin.age_ms + static_cast<uint64_t>(since_request / 1ms));
 }
 
-// An older `serve` ends at a record that it does not know.
-Error no_answer(const SiteInfo& info) {
-  const char* const hint = info.phase() == MirrorPhase::kResyncing ? " (a resync needs version 0.6.0 there)" : "";
-  return {ErrorCode::kUnavailable, fmt::format("the source has not answered{}", hint)};
-}
-
 // The same round is resumed each time, so a change at the source helps only after this command.
 std::string new_round_command(const Site& site, const SiteInfo& info) {
   const bool can_revert = info.base() != nullptr && info.phase() != MirrorPhase::kResyncing;
@@ -106,9 +100,7 @@ Task<Result<void>> check_may_discard_round(Site& site, const SiteInfo* info, Pul
   const Result<Standings> sites = co_await ask_other_site(site, info, &options);
   if (!sites) {
     co_return Error(ErrorCode::kUnavailable,
-                    "the source cannot continue the first round, and has not identified itself. If it runs 0.5.0, "
-                    "check --from, and delete the files that have arrived with " +
-                        site.revert_command(nullptr));
+                    "the source cannot continue the first round, and has not identified itself. Check --from");
   }
   const Standing& other = sites->other;
   if (other.name == sender && std::ranges::count(other.pins, info->name, &Standing::Pin::mirror) > 0)
@@ -201,21 +193,20 @@ Task<Result<void>> Puller::settle_keep(Site& site, const SiteInfo* info) {
     usable = info->keep ? check_kept_count(info->keep->rules, options_.every_ms) : check_default_keeps_history(*info);
   if (!usable && !options_.keep)
     co_return Error(usable.code(), (info->keep ? "the stored " : "") + reason_of(usable.error()));
-  if (info->keep && usable && (keep_ || !options_.keep)) {
+  if (info->keep && usable && (keep_is_settled_ || !options_.keep)) {
     op.keep = info->keep->rules;
   } else if (options_.keep || !options_.once) {
     op.keep = options_.keep.value_or(default_keep_rules());
-    const bool changes = !info->keep || info->keep->rules != op.keep;
-    op.stores_keep = changes && info->upgraded;
-    if (changes && (!keep_ || info->keep) && options_.keep_changes)
+    op.stores_keep = !info->keep || info->keep->rules != op.keep;
+    if (op.stores_keep && (!keep_is_settled_ || info->keep) && options_.keep_changes)
       options_.keep_changes(describe_keep_change(*info, op.keep));
   }
   const uint64_t stored_lock_ms = info->keep.value_or(MirrorKeep()).lock_ms;
-  const uint64_t lock_ms = keep_ ? stored_lock_ms : options_.lock_ms.value_or(stored_lock_ms);
+  const uint64_t lock_ms = keep_is_settled_ ? stored_lock_ms : options_.lock_ms.value_or(stored_lock_ms);
   op.stores_keep = op.stores_keep || lock_ms != stored_lock_ms;
   if (op.stores_keep) op.lock_ms = lock_ms;
   Result<void> done = co_await site.apply(op);
-  if (done) keep_ = std::move(op.keep);
+  if (done) keep_is_settled_ = true;
   co_return done;
 }
 
@@ -276,10 +267,10 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
   StreamReader reader(pipe);
   const Result<bool> opened = co_await reader.open();
   if (!opened) co_return Answer{.end = link_failure(opened.error())};
-  if (!*opened) co_return Answer{.end = link_failure(no_answer(*info))};
+  if (!*opened) co_return Answer{.end = link_failure(Error(ErrorCode::kUnavailable, "the source has not answered"))};
   const MirrorState* base = info->base();
   CheckReceiver checks(site, base != nullptr ? base->top : InodeId(), info->mirror.value_or(MirrorRecord()).check);
-  MirrorOp settings{.report = report(), .expires = true, .keep = keep_.value_or(std::vector<KeepRule>())};
+  MirrorOp settings{.report = report(), .expires = true};
   Receiver receiver(site, *info, settings);
   std::optional<ResyncReceiver> resync;
   Result<void> done;

@@ -105,7 +105,7 @@ class Puller {
   size_t next_source_ = 0;
   std::string error_;
   FilesToResend to_resend_;
-  std::optional<std::vector<KeepRule>> keep_;  // the rules in force, once an attempt has settled them
+  bool keep_is_settled_ = false;  // by an earlier attempt
   TimePoint progress_due_;
   Next last_ = Next::kAgainNow;
   std::optional<int64_t> taken_at_;  // when an attempt first took the mirror, by the masters' clock

@@ -113,9 +113,7 @@ std::string damage_warning(const Site& site, const SiteInfo& info, const MirrorC
   const std::string warning = damage +
                               ", and the comparison stopped there. Check its files, and restore damaged ones from the "
                               "former source or a backup";
-  return info.upgraded && !info.mirror->source.empty()
-             ? warning + ". Then end this warning with " + site.command("accept")
-             : warning;
+  return !info.mirror->source.empty() ? warning + ". Then end this warning with " + site.command("accept") : warning;
 }
 
 // A source can undo its demotion. So a final state counts only when the source confirms it during this call. Each
@@ -210,7 +208,7 @@ Task<Result<std::string>> revert_taken(Site& site, uint64_t epoch) {
   Result<SiteInfo> info = co_await site.info();
   if (!info) co_return info.error();
   const bool was_whole = info->base() != nullptr && !info->mirror->round;
-  const bool keeps_base = info->upgraded && info->base() != nullptr && abandons_base(*info->mirror, epoch);
+  const bool keeps_base = info->base() != nullptr && abandons_base(*info->mirror, epoch);
   const std::string kept_base = keeps_base ? info->base()->name : "";
   MirrorOp op{
       .change = MirrorChange::kRevert, .name = timed_name("before-revert", info->now), .round = {.revert_to = epoch}};

@@ -23,15 +23,12 @@ std::string hash_settings(const SettingsByPath& all) {
   return {hash.begin(), hash.end()};
 }
 
-// `serve` of 0.5.0 ends at a record that it does not know.
 Task<Result<SettingsByPath>> read_settings(Pipe& pipe, bool* link_failed) {
   StreamReader reader(pipe);
   const Result<bool> opened = co_await reader.open();
   *link_failed = !opened || !*opened;
   if (!opened) co_return opened.error();
-  if (!*opened)
-    co_return Error(ErrorCode::kUnavailable,
-                    "the source has not answered (if it runs 0.5.0, leave out --with-settings)");
+  if (!*opened) co_return Error(ErrorCode::kUnavailable, "the source has not answered");
   SettingsByPath all;
   for (size_t bytes = 0; bytes <= kSettingsBytesMax;) {
     const Result<Record> record = co_await reader.next();
@@ -146,7 +143,6 @@ Task<Result<SettingsChange>> compare_settings(Site& site, Pipe& pipe, MirrorStat
 
 Task<Result<size_t>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed,
                                    std::function<void(const DirectorySettings&)> removing) {
-  if (const Result<void> able = info->check_upgraded("--with-settings"); !able) co_return able.error();
   if (info->base() == nullptr) co_return size_t{0};
   Result<SettingsChange> change = co_await compare_settings(site, pipe, *info->base(), link_failed);
   if (!change) co_return change.error();

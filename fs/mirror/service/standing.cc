@@ -132,16 +132,13 @@ Task<Result<void>> send_standing(Site& site, RecordSink& sink, Standing other) {
   co_return done;
 }
 
-// `serve` of 0.5.0 ends without an answer.
 Task<Result<Standing>> exchange_over(World& world, SourceLink& link, Standing own) {
   StreamWriter writer(world, link);
   (void)co_await writer.put(std::move(own));  // a command that has ended may have left its reason
   co_await writer.stop();
   StreamReader reader(link);
   const Result<bool> opened = co_await reader.open();
-  Result<Record> record = Error(ErrorCode::kUnavailable,
-                                "it cannot be reached, or runs Cairn 0.5.0 (then a failback is 'demote', 'pull --once' "
-                                "and the 'revert' that it names)");
+  Result<Record> record = Error(ErrorCode::kUnavailable, "it cannot be reached");
   if (!opened) record = opened.error();
   if (opened && *opened) record = co_await reader.next();
   const std::string trouble = co_await link.close();

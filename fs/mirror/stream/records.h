@@ -148,7 +148,7 @@ struct Settings {
   DirectorySettings own;
 };
 
-// A site's role. It is the only record of a question to `serve`, and of the answer. Since 0.6.0.
+// A site's role. It is the only record of a question to `serve`, and of the answer.
 struct Standing {
   enum class Changed : uint8_t { kUnknown = 0, kNo = 1, kYes = 2 };
   struct Pin {

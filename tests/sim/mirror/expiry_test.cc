@@ -6,13 +6,6 @@
 namespace cairn::mirror {
 namespace {
 
-Task<Result<void>> apply_in_order(Site& site, std::vector<MirrorOp> ops) {
-  Result<void> done;
-  for (size_t i = 0; done && i < ops.size(); ++i)
-    done = co_await site.apply(ops[i]);
-  co_return done;
-}
-
 class Expiry : public TwoSites {
  protected:
   static constexpr Duration kYear = std::chrono::days(365);
@@ -65,25 +58,6 @@ TEST_F(Expiry, AServiceStoresTheDefaultOnlyIfNothingIsStored) {
     EXPECT_TRUE(must(b_.info()).keep == MirrorKeep{expected});
     pull(1, all_for(99));
   }
-}
-
-// `pull` of 0.5.0 sends its rules, or its default, with the end of each round.
-TEST_F(Expiry, TheRulesOfARoundCountOnlyWhileNoneAreStored) {
-  const auto finish_as_050 = [this] {
-    const StateId base = states(b_).back().id;
-    const MirrorRound round{.target = base, .name = "old", .position = std::string(kRoundOrderBytes, 'p')};
-    const std::vector<MirrorOp> ops{{.change = MirrorChange::kTake},
-                                    {.change = MirrorChange::kBegin, .base = base, .round = round},
-                                    {.change = MirrorChange::kFinish, .expires = true, .keep = all_for(1)}};
-    simulator_.run_for(2s);
-    must(as_receiver(b_, [&ops](Site& site) { return apply_in_order(site, ops); }));
-  };
-  pull(2);
-  finish_as_050();
-  EXPECT_EQ(states(b_).size(), 1U);
-  pull(2, all_for(99));
-  finish_as_050();
-  EXPECT_EQ(states(b_).size(), 4U);
 }
 
 TEST_F(Expiry, AHistoryOutlastsAnOutageAndJumpsOfTheClock) {

@@ -224,7 +224,7 @@ TEST_F(MirrorSettings, ASourceThatNeverHadThemDoesNotRemoveThem) {
 }
 
 TEST_F(MirrorSettings, RoundsContinueIfTheSettingsNeverArrive) {
-  const auto hang_up_at_settings = [this] {  // as `serve` of 0.5.0 does
+  const auto hang_up_at_settings = [this] {
     Wire& wire = a_.wire();
     if (wire.unread[1].empty()) return;
     const Result<std::vector<Record>> records = records_of(wire.unread[1]);
