@@ -240,18 +240,7 @@ def only_the_first_volume_freezes_the_mounts(cluster):
         cairn("trash", "limit", f"{controller.mount}/csi", "1h")
         with answers("FAILED_PRECONDITION", "trashTime"):
             controller.create("long", trashTime="2h")
-
-        # The second ioctl creates the directory. It fails as on an older mount.
-        tracer = subprocess.Popen(["strace", "-f", "-o/dev/null", f"-p{controller.process.pid}", "-etrace=ioctl",
-                                   "-einject=ioctl:error=ENOTTY:when=2"], stderr=subprocess.PIPE)
-        try:
-            assert b"attached" in tracer.stderr.readline()
-            old = controller.create("old", MIB, trashTime="1h", maxFiles="1k").volume_id
-        finally:
-            tracer.terminate()
-            tracer.communicate()
-        assert freezes() == before + 1
-        pod = node.publish(old, "old")
+        pod = node.publish(controller.create("short", MIB, trashTime="1h", maxFiles="1k").volume_id, "short")
         assert (size_of(pod), os.statvfs(pod).f_files) == (MIB, 1000)
         write(f"{pod}/file")
         os.unlink(f"{pod}/file")

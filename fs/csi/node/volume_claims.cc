@@ -68,7 +68,7 @@ Result<void> VolumeClaims::check_below(const std::string& volume, const MountedD
                  volume + " contains other volumes, which would become read-only: give it the mode ReadWriteMany");
   }
   const Result<std::vector<ClaimInfo>> claims = list_claims(content, WhoseClaims::kAllMounts);
-  if (!claims) return claims.code() == ErrorCode::kNotSupported ? Result<void>() : claims.error();  // 0.4.0
+  if (!claims) return claims.error();
   for (const ClaimInfo& claim : *claims) {
     if (!claim.own && !claim.path.empty()) return nested_claim(claim.host, std::filesystem::path(volume) / claim.path);
   }
@@ -94,7 +94,7 @@ Result<void> VolumeClaims::take_nested(const MountedDirectory& content) const {
   const Result<uint64_t> inode = inode_of(content);
   const Result<MountedDirectory> root = inode ? layout_.open_root() : inode.error();
   Result<std::vector<ClaimInfo>> all = root ? list_claims(*root, WhoseClaims::kAllMounts) : root.error();
-  if (!all) return all.code() == ErrorCode::kNotSupported ? Result<void>() : all.error();  // 0.4.0
+  if (!all) return all.error();
   const std::vector<ClaimInfo> nest = nest_of(std::move(*all), InodeId(*inode));
   if (nest.size() < 2 || covers_volumes('/' + nest.front().path, layout_.directory())) return {};
   std::vector<MountedDirectory> directories;

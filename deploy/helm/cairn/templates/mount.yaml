@@ -67,7 +67,7 @@ spec:
         {{- end }}
         env: {{- include "cairn.clientEnvironment" $ | nindent 8 }}
         {{- if or $hard (kindIs "bool" $.Values.mount.hard) }}
-        - {name: CAIRN_MOUNT_HARD, value: "{{ if $hard }}1{{ else }}0{{ end }}"}  # not an option, because the hold's program may be too old to know it
+        - {name: CAIRN_MOUNT_HARD, value: "{{ if $hard }}1{{ else }}0{{ end }}"}
         {{- end }}
         {{- with and (eq $part "mount") (include "cairn.mountMetricsPort" $) }}
         # Not listed under `ports`: with hostNetwork, the new pod could then not start beside the old one.
