@@ -43,13 +43,12 @@ std::string ask_for_token() {
   return line;
 }
 
-// `named`: a file, "-" or nothing for standard input, or the token itself (in scripts for 0.1.1 and 0.2.0).
+// `named`: a file; "-" or nothing for standard input.
 Result<std::vector<JoinToken>> read_token(const std::string& named) {
-  if (is_token(named)) {
-    complain(
-        "join: warning: a token on the command line is visible to all users (ps) and stays in the shell's history: use "
-        "standard input or a file");
-    return decode_tokens(named);
+  if (is_token(named)) {  // the error for a missing file would print the key
+    return Error(ErrorCode::kInvalid,
+                 "a token on the command line is visible to all users (ps) and stays in the shell's history: use "
+                 "standard input or a file");
   }
   const bool from_input = named.empty() || named == "-";
   std::string text;
@@ -59,7 +58,7 @@ Result<std::vector<JoinToken>> read_token(const std::string& named) {
     std::cin >> text;
   } else {
     std::ifstream file(named);
-    if (!file) return errno_error("'" + named + "' is neither a token (cairn@...) nor a file with one");
+    if (!file) return errno_error("reading the token from '" + named + "'");
     file >> text;
   }
   constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";  // from editors on Windows

@@ -28,10 +28,11 @@ def one_command_a_machine(c):
     m2.write("/root/token", token(desk, "master") + "\n")
     early = m2.attempt("cairn join /root/token")
     assert early[0] == 1 and "10.0.0.1:9400" in early[1] and "first" in early[1], early
-    careful = m1.attempt(f"cairn join --existing '{token(desk, 'master', '--name', 'm1')}'")
+    m1.write("/root/token", token(desk, "master", "--name", "m1"))
+    careful = m1.attempt("cairn join --existing /root/token")
     assert careful[0] == 1 and "recovery.md" in careful[1], careful
-    old = m1.run(f"cairn join '{token(desk, 'master', '--name', 'm1', '--force')}' 2>&1")
-    assert "created a new cluster" in old and "ps" in old, old
+    m1.write("/root/token", token(desk, "master", "--name", "m1", "--force"))
+    assert "created a new cluster" in m1.run("cairn join /root/token 2>&1")
     for _ in range(2):
         assert "is up" in m2.run("cairn join /root/token"), "the same command again"
     assert "is up" in join(desk, "m3", "master")
@@ -96,8 +97,10 @@ def wrong_words_are_refused(c):
     desk, s1 = c.hosts["desk"], c.hosts["s1"]
     good = token(desk, "chunkserver")
     s1.write("/root/good", good)
+    s1.write("/root/short", good[:-20])
     s1.run("mkdir -p /var/tmp/disk /closed/disk; chmod 700 /closed")
-    for words, status, text in ((f"'{good[:-20]}'", 2, "incomplete"), ("nonsense", 2, "neither a token"), ("</dev/null", 2, "begins with"),
+    for words, status, text in (("/root/short", 2, "incomplete"), ("nonsense", 2, "reading the token"), ("</dev/null", 2, "begins with"),
+                                (f"'{good}'", 2, "use standard input or a file"),
                                 ("/root/good --role master", 2, "chunkserver"), ("/root/good", 1, "--force"),
                                 ("/root/good --force --disk /nowhere", 1, "/nowhere"), ("/root/good --force --disk /var/tmp/disk", 1, "PrivateTmp"),
                                 ("/root/good --force --disk /closed/disk", 1, "would lose its data in /disk1/cairn"),
