@@ -44,7 +44,7 @@ class Bench:
     def generate(self) -> None:
         begun = time.monotonic()
         subprocess.run([self.arguments.build / "bench/scale_state", self.folder, f"--address={self.address}",
-                        *self.shape, *(["--plain"] if self.arguments.programs else [])], check=True)
+                        *self.shape], check=True)
         size = sum(path.stat().st_size for path in (self.folder / "checkpoints").rglob("*"))
         say("state", files=self.arguments.files, bytes_per_file=size / self.arguments.files,
             generated_s=time.monotonic() - begun)
@@ -86,9 +86,7 @@ class Bench:
         return dict(json.loads(subprocess.run(words, capture_output=True, check=False).stdout)["survives"])
 
     def census(self) -> None:
-        """The generated state has no census, like one of 0.4.0."""
-        if self.arguments.programs:
-            return
+        """The generated state has no census."""
         with self.master() as master:
             took = wait_for("the census", lambda: "counting" not in str(self.survives()["text"]), step=0.5)
             say("census", took_s=took, cpu_s=cpu_seconds(master.pid))
@@ -106,7 +104,7 @@ class Bench:
         with self.master() as master:
             first = self.requests("lookup", "--seconds=0.001")
             say("reboot", answers_s=self.start_s + first["max_ms"] / 1000, cpu_s=cpu_seconds(master.pid))
-            if not self.arguments.programs and sum(path.stat().st_size for path in (self.folder / "state").iterdir()) > 2**28:
+            if sum(path.stat().st_size for path in (self.folder / "state").iterdir()) > 2**28:
                 say("verified", after_s=wait_for("the verification", lambda: self.logged("checkpoint.verified")))
 
     def lookups(self) -> None:
@@ -189,7 +187,7 @@ class Bench:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", type=Path, default=ROOT / "build/release")
-    parser.add_argument("--programs", type=Path, help="directory with the programs of 0.3.0, to measure these instead")
+    parser.add_argument("--programs", type=Path, help="directory with other programs to measure")
     parser.add_argument("--dir", type=Path, default=Path("/var/tmp/cairn-many-files"), help="must not exist")
     parser.add_argument("--files", type=int, default=10**6)
     parser.add_argument("--servers", type=int, default=1000)

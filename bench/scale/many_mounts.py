@@ -84,11 +84,10 @@ class Cluster:
         self.local("up")
 
     def handshakes(self, master: Any) -> int:
-        """Since the start of its process. 0 for programs up to 0.6.0, which do not count them."""
+        """Since the start of its process."""
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with opener.open(f"http://127.0.0.1:{self.http_ports[master['name']]}/metrics", timeout=60) as page:
-            found = re.search(r"^cairn_tls_handshakes_total (\S+)$", page.read().decode(), re.MULTILINE)
-        return int(float(found[1])) if found else 0
+            return int(float(re.findall(r"^cairn_tls_handshakes_total (\S+)$", page.read().decode(), re.MULTILINE)[0]))
 
     def mount(self) -> Path:
         path = self.top / f"mount-{len(self.mounts)}"

@@ -182,12 +182,12 @@ class Generator {
   uint64_t records_ = 0;
 };
 
-void generate(World& world, const LargeCluster& cluster, const RestoredFolder& restored, bool compressed) {
+void generate(World& world, const LargeCluster& cluster, const RestoredFolder& restored) {
   Disk& disk = world.disk();
   const std::string scratch = restored.folder + ".scratch";
   {
     // Each buffer becomes a table that overlaps no other, so LevelDB merges nothing.
-    const LevelDbOptions options{.write_buffer_bytes = 32 * kMiB, .compressed = compressed, .lost_with_machine = true};
+    const LevelDbOptions options{.write_buffer_bytes = 32 * kMiB, .compressed = true, .lost_with_machine = true};
     const auto empty = need(LevelDbStore::open(disk, scratch + "-empty"));
     const auto store = need(LevelDbStore::open(disk, scratch, options));
     Generator(cluster, *empty, *store).write();
@@ -206,15 +206,13 @@ int main(int argc, char** argv) try {
   CLI::App app("Write the directory of a master with many files", "scale_state");
   cairn::LargeCluster cluster;
   cairn::RestoredFolder restored{.cluster = cairn::kCluster, .master = cairn::MasterId(1), .index = 1, .term = 1};
-  bool plain = false;
   app.add_option("folder", restored.folder, "Directory of the master")->required();
   app.add_option("--address", restored.address, "HOST:PORT of the master")->required();
   app.add_option("--files", cluster.files, "A multiple of 1,000")->required();
   app.add_option("--servers", cluster.servers)->required()->check(CLI::Range(3, 10'000));
   app.add_option("--first-port", cluster.first_port, "Of the servers")->required();
-  app.add_flag("--plain", plain, "Tables without compression, as masters up to 0.3.0 write them");
   CLI11_PARSE(app, argc, argv);
-  cairn::generate(*cairn::RealWorld::make({}), cluster, restored, !plain);
+  cairn::generate(*cairn::RealWorld::make({}), cluster, restored);
   return 0;
 } catch (const std::exception& error) {
   std::fprintf(stderr, "scale_state: %s\n", error.what());

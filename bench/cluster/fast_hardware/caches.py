@@ -24,19 +24,18 @@ def measure_opens(cairn: Cairn) -> dict[str, float]:
 
 
 def measure_disk_cache(cairn: Cairn) -> dict[str, float]:
-    """Reads small files and a large one twice, each time through a new mount. Older builds run without the cache."""
+    """Reads small files and a large one twice, each time through a new mount."""
     def epoch_bytes() -> float:
-        cairn.remount(options if has_cache else "")
+        cairn.remount(options)
         before = cairn.bytes_from_chunkservers()
         files.read_each(samples)
         files.read_stream(shard)
         return cairn.bytes_from_chunkservers() - before
 
     options = f"cache_dir={tempfile.mkdtemp()},cache_size=1GiB"
-    has_cache = cairn.knows_options(options)
     samples, shard = files.create_samples(f"{cairn.root}/samples"), f"{cairn.root}/shard"
     write_file(shard, SHARD_MIB)
     first, second = epoch_bytes(), epoch_bytes()
     if first < files.SAMPLE_COUNT * files.SAMPLE_BYTES + SHARD_MIB * MIB:
         raise RuntimeError(f"the chunkservers counted only {first:.0f} bytes in the first epoch, which is less than the data set")
-    return {"disk_cache.enabled": has_cache, "first_epoch.bytes": first, "second_epoch.bytes": second}
+    return {"first_epoch.bytes": first, "second_epoch.bytes": second}

@@ -13,7 +13,7 @@ from filesystem.measuring import command
 BENCH = pathlib.Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(BENCH.parents[1] / "tests/system"))
 
-from local_cluster import CAIRN, Cluster, run  # noqa: E402
+from local_cluster import Cluster  # noqa: E402
 
 METRICS_PORTS = {"chunkserver-1": 9411, "chunkserver-2": 9412, "chunkserver-3": 9413}
 
@@ -41,10 +41,6 @@ class Cairn:
     def remount(self, options: str = "") -> None:
         self.cluster.umount(self.root)
         self.cluster.mount(options=f"names=local,{options}")
-
-    def knows_options(self, options: str) -> bool:
-        answer = run([CAIRN, "mount", "--fake", "-o", options, self.cluster.masters(), self.root], check=False)
-        return "unknown mount option" not in answer.stdout
 
     def pids(self) -> dict[str, list[int]]:
         """The processes of "mount" and "chunkserver"."""

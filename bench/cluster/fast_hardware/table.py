@@ -54,6 +54,4 @@ def markdown(columns: dict[str, dict[str, float]]) -> str:
         cells = [f"{figures[row.key]:,.{row.digits}f}" if row.key in figures else "" for figures in columns.values()]
         if any(cells):
             lines.append(f"| {' | '.join([row.title, *cells])} |")
-    if uncached := [heading for heading, figures in columns.items() if not figures.get("disk_cache.enabled", True)]:
-        lines += ["", f"Measured without a disk cache, which these builds do not have: {', '.join(uncached)}."]
     return "\n".join(lines)
