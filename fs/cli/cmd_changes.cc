@@ -45,15 +45,6 @@ void print_change_lists(const ChangeListsReply& reply, bool below, bool json) {
   }
 }
 
-void print_older_mounts(const ChangeListsReply& reply) {
-  if (reply.older_mount_count == 0) return;
-  print_line("\nThese mounts are older than 0.6.0. They report no closes, no programs and few users, so upgrade them:");
-  for (const std::string& mount : reply.older_mounts)
-    print_line("  {}", mount);
-  if (reply.older_mount_count > reply.older_mounts.size())
-    print_line("  and {} more", reply.older_mount_count - reply.older_mounts.size());
-}
-
 int run_changes(const std::string& name, ListCommand command, const ChangesArguments& arguments) {
   const Result<MountedDirectory> directory = MountedDirectory::open(arguments.directory, show_progress);
   Result<void> done = directory ? Result<void>() : directory.error();
@@ -63,7 +54,6 @@ int run_changes(const std::string& name, ListCommand command, const ChangesArgum
       done ? change_lists_of(*directory, command == ListCommand::kList) : done.error();
   if (!lists) return complain_about("changes " + name, arguments.directory, lists.error());
   print_change_lists(*lists, command == ListCommand::kList, arguments.json);
-  if (!arguments.json && command != ListCommand::kOff && !lists->lists.empty()) print_older_mounts(*lists);
   return kExitOk;
 }
 

@@ -22,7 +22,6 @@ void print_events(const EventsReply& reply) {
   for (const ClusterEvent& event : reply.events)
     print_line("{}  {:<9}  {}", utc_text(event.time_ns), event.kind, event.text);
   if (!reply.events.empty()) print_line("\ncomplete since {}", utc_text(reply.events.front().time_ns));
-  if (!reply.stored) print_line("the next election clears this list, because not all masters are known to run 0.5.0");
 }
 
 Task<int> show_events(RealWorld& world, std::vector<Address> masters, bool json) {

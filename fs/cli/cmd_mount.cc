@@ -42,7 +42,7 @@ std::vector<std::string> repeated_options(const MountArguments& arguments) {
   std::vector<std::string> words{"--log-level=" + arguments.log_level};
   // The comma keeps an empty list, or one that begins with '-', a value.
   for (const std::string& list : arguments.option_lists)
-    words.push_back("-o," + with_timeouts_in_seconds(list));
+    words.push_back("-o," + list);
   if (!typed.subdir.empty()) words.push_back("--subdir=" + typed.subdir);
   if (!typed.hold.empty()) words.push_back("--hold=" + typed.hold);
   if (typed.foreground) words.emplace_back("--foreground");
@@ -106,7 +106,6 @@ int mount(const MountArguments& arguments) {
     const Result<void> taken = take_mount_option(options, "domain=" + std::string(domain));
     if (!taken) return complain("mount", taken.error().in("CAIRN_MOUNT_DOMAIN"), kExitUsage);
   }
-  // Programs before 0.7.0 ignore this, but would refuse the option.
   if (const char* hard = std::getenv("CAIRN_MOUNT_HARD"); hard != nullptr && *hard != '\0') {
     options.client.hard = std::string_view(hard) == "1";
     options.chose_hardness = true;

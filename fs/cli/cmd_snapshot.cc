@@ -81,7 +81,6 @@ std::string about_hidden_directories(const std::string& amount) {
 
 // Empty only if it is certain that no directory above has any.
 std::vector<std::string> about_outer_snapshots(const OuterSnapshots& outer) {
-  if (!outer.hidden) return {"snapshots of the directories above may contain it: list those, too"};
   std::vector<std::string> lines;
   for (const auto& [path, below, info] : outer.directories) {
     if (info.snapshots.empty()) continue;
@@ -90,19 +89,18 @@ std::vector<std::string> about_outer_snapshots(const OuterSnapshots& outer) {
                                 local_time_text(info.snapshots.back().created), shell_word(path_of_snapshot(path, "")),
                                 shell_word(below.string())));
   }
-  if (outer.hidden->snapshots > 0)
-    lines.push_back(about_hidden_directories(counted(outer.hidden->snapshots, "snapshot", "snapshots")));
+  if (outer.hidden.snapshots > 0)
+    lines.push_back(about_hidden_directories(counted(outer.hidden.snapshots, "snapshot", "snapshots")));
   return lines;
 }
 
 std::vector<std::string> about_outer_schedules(const OuterSnapshots& outer) {
-  if (!outer.hidden) return {"schedules of the directories above also cover it: check those, too"};
   std::vector<std::string> lines;
   for (const auto& [path, below, info] : outer.directories) {
     if (info.schedule.every_ms != 0) lines.push_back(schedule_text(path, info.schedule, info.rests));
   }
-  if (outer.hidden->schedules > 0)
-    lines.push_back(about_hidden_directories(counted(outer.hidden->schedules, "schedule", "schedules")));
+  if (outer.hidden.schedules > 0)
+    lines.push_back(about_hidden_directories(counted(outer.hidden.schedules, "schedule", "schedules")));
   return lines;
 }
 
@@ -116,9 +114,7 @@ boost::json::object with_outer_snapshots(boost::json::object document, const Out
   for (const auto& [path, below, info] : outer.directories)
     above.emplace_back(snapshots_json(path, info)).as_object()["path_below"] = below.string();
   document["above"] = std::move(above);
-  document["hidden_above"] = nullptr;
-  if (outer.hidden)
-    document["hidden_above"] = {{"snapshots", outer.hidden->snapshots}, {"schedules", outer.hidden->schedules}};
+  document["hidden_above"] = {{"snapshots", outer.hidden.snapshots}, {"schedules", outer.hidden.schedules}};
   return document;
 }
 

@@ -59,7 +59,7 @@ void print_repair(const RepairStatus& repair) {
 
 // Replicas on chunkservers that are down do not count.
 void print_chunks(const StatusReply& status) {
-  const ChunkHealth& now = reachable_of(status);
+  const ChunkHealth& now = status.reachable;
   const uint64_t lost = std::min(status.health.lost, now.lost);
   std::string line =
       fmt::format("chunks: {} ({} healthy, {} open, {} under-replicated, {} with a single copy, {} lost",
@@ -91,12 +91,12 @@ void print_cold(const ColdStatus& cold) {
   if (!items.empty()) print_line("cold: {}", fmt::format("{}", fmt::join(items, "; ")));
 }
 
-// Lists the versions of all programs if they differ, as during an upgrade: "0.1.0 (masters 2, mounts 5); 0.2.0 (...)".
+// Lists the versions of all programs if they differ, as during an upgrade: "0.7.0 (masters 2, mounts 5); 0.8.0 (...)".
 void print_versions(const StatusReply& status, const SeenGroup& group) {
   std::map<std::string, std::map<std::string_view, size_t>> counts;  // by version and kind
   const auto add = [&counts](std::string_view kind, const std::string& program) {
     if (program.empty()) return;                             // it has not contacted this leader
-    ++counts[program.substr(program.rfind(' ') + 1)][kind];  // as in "cairn-master 0.1.0"
+    ++counts[program.substr(program.rfind(' ') + 1)][kind];  // as in "cairn-master 0.8.0"
   };
   for (const SeenMaster& master : group.masters)
     if (master.says) add("masters", master.says->program);

@@ -35,7 +35,7 @@ std::vector<std::string> uncounted_snapshots(const MountedDirectory& directory, 
   for (const OuterSnapshots::Directory& above : outer.directories) {
     if (!above.info.snapshots.empty()) places.push_back(above.path);
   }
-  if (!outer.hidden || outer.hidden->snapshots > 0) places.emplace_back("directories above it");
+  if (!info || outer.hidden.snapshots > 0) places.emplace_back("directories above it");
   return places;
 }
 

@@ -33,10 +33,8 @@ std::vector<std::string> search_gaps(const Versions& versions) {
     gaps.push_back(counted(versions.snapshots_denied, "snapshot", "snapshots") +
                    " in which the old permissions keep you out: ask the owner or root");
   }
-  if (!versions.snapshots_hidden) {
-    gaps.emplace_back("the snapshots of higher directories: upgrade this mount and the masters to 0.7.0");
-  } else if (*versions.snapshots_hidden > 0) {
-    gaps.push_back(counted(*versions.snapshots_hidden, "snapshot", "snapshots") +
+  if (versions.snapshots_hidden > 0) {
+    gaps.push_back(counted(versions.snapshots_hidden, "snapshot", "snapshots") +
                    " of higher directories that you cannot open on this mount: ask an administrator");
   }
   if (versions.trash_is_partial)

@@ -40,8 +40,7 @@ int warm(const WarmArguments& arguments) {
   if (totals->unfit_bytes > 0)
     complain("warm: " + human_bytes(totals->unfit_bytes) + " did not fit: raise cache_size, or free space on its disk");
   if (totals->changing_bytes > 0) {
-    complain("warm: " + human_bytes(totals->changing_bytes) +
-             " cannot be cached now: these files are being written, or the masters are older than 0.4.0");
+    complain("warm: " + human_bytes(totals->changing_bytes) + " cannot be cached now: these files are being written");
   }
   return totals->errors + totals->unfit_bytes + totals->changing_bytes == 0 ? kExitOk : kExitFailed;
 }

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <fmt/ranges.h>
+#include <fmt/format.h>
 #include <optional>
 
 #include "common/base/quantity.h"
@@ -178,17 +178,6 @@ std::vector<std::string_view> split_mount_options(std::string_view list) {
     list.remove_prefix(std::min(end + 1, list.size()));
   }
   return options;
-}
-
-std::string with_timeouts_in_seconds(std::string_view list) {
-  std::vector<std::string> options;
-  for (const std::string_view option : split_mount_options(list)) {
-    options.emplace_back(option);
-    if (!is_timeout_option(option)) continue;
-    if (const Result<Duration> timeout = seconds_of(option))
-      options.back() = fmt::format("{}={}", option.substr(0, option.find('=')), *timeout / std::chrono::seconds(1));
-  }
-  return fmt::format("{}", fmt::join(options, ","));
 }
 
 Result<void> take_mount_option(MountOptions& mount, std::string_view option) {

@@ -13,9 +13,6 @@ namespace cairn {
 // Splits the list of `-o` at its commas, except for those in a quoted SELinux label.
 std::vector<std::string_view> split_mount_options(std::string_view list);
 
-// The list of `-o` for a process that takes the mount over. It may run 0.5.0, which refuses timeouts with units.
-std::string with_timeouts_in_seconds(std::string_view list);
-
 // Applies one option of `-o a,b` to `mount`. Later options win. Options of mount(8) itself (auto, _netdev, x-...) and
 // those that Cairn always follows (rw, dirsync, relatime) have no effect. kInvalid names an unknown option.
 Result<void> take_mount_option(MountOptions& mount, std::string_view option);

@@ -82,7 +82,7 @@ Task<void> HistorySampler::sample() {
     return activity ? static_cast<float>(activity->activity.total.*part) : std::numeric_limits<float>::quiet_NaN();
   };
   const RawSpace space = raw_space_of(*status.leader);
-  const ChunkHealth& chunks = reachable_of(*status.leader);
+  const ChunkHealth& chunks = status.leader->reachable;
   std::vector<History::Change> changes =
       history_.add({rate(&Load::read_bytes), rate(&Load::written_bytes), rate(&Load::calls), rate(&Load::wait_us),
                     static_cast<float>(space.total_bytes - space.free_bytes), static_cast<float>(chunks.under_goal)},

@@ -17,7 +17,7 @@ class MountOutcome {
  public:
   // For the mount's process.
   static MountOutcome create();
-  // None: the process has ended, may not be inspected, or runs 0.5.0 or earlier.
+  // None: the process has ended, or may not be inspected.
   static std::optional<MountOutcome> of_process(pid_t process);
 
   // `unwritten` describes what was lost; empty: nothing. Call it once.

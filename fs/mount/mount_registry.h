@@ -23,16 +23,16 @@ namespace cairn {
 struct MountRecord {
   std::string mountpoint;  // absolute, without symlinks
   std::string masters;     // "host:port,host:port": the latest that the mount knows
-  ClusterId cluster;       // zero: unknown, as with mounts up to 0.2.0
+  ClusterId cluster;       // zero: unknown
   ProcessId process;       // the mount's own process: ends when all data is flushed
   ProcessId guardian;      // the watchdog: returns the exit status, and ends last
   std::string socket;      // control socket: /metrics, /health, /sync
   std::string log_file;    // empty: standard error
   std::string path;        // of the run file itself
   std::string watchdog_socket;  // for `cairn remount`; empty: the process cannot be replaced
-  uint32_t device_number = 0;   // as in KernelMount; 0: unknown, as with mounts up to 0.3.0
-  std::string tls_folder;       // with its certificate; empty: none, or a mount up to 0.4.0
-  std::string missing_features;  // see KernelChannel; empty: none, or a mount up to 0.4.0
+  uint32_t device_number = 0;   // as in KernelMount
+  std::string tls_folder;       // with its certificate; empty: none
+  std::string missing_features;  // see KernelChannel; empty: none
   std::string why_sync_names;    // why the mount has chosen names=sync; empty: it has not
   bool left = false;       // unmounted, but still writing back data
 };

@@ -134,7 +134,6 @@ def a_standby_serves_between_pods_that_stay(cluster):
         def hand_over_and_take_back():
             newer, _ = node.pod()
             wait_for("the old pod to idle", lambda: b"--idle" in get(f"/proc/{pods[-1].pid}/cmdline"))
-            assert b"master_timeout=3600" in get(f"/proc/{pods[-1].pid}/cmdline"), "a standby of 0.5.0 would refuse a unit"
             newer.kill()
             wait_for("the old pod to return", lambda: cluster.mount_pids(node.path)["guardian_pid"] == str(pods[-1].pid))
 

@@ -23,8 +23,6 @@ void name_users(Activity& activity) {
 Task<Result<ActivityReply>> cluster_activity(RealWorld& world, Cluster cluster, bool details) {
   Result<ActivityReply> reply =
       co_await ask_masters(world, std::move(cluster), ActivityRequest{.details = details}, kAskLimit);
-  if (reply.failed_with(ErrorCode::kNotSupported))
-    co_return Error(ErrorCode::kNotSupported, "not reported: the leading master runs an older version than 0.4.0");
   if (reply) name_users(reply->activity);
   co_return reply;
 }

@@ -7,15 +7,6 @@
 #include "common/namespace/change_list_limits.h"
 
 namespace cairn {
-namespace {
-
-// Older mounts cannot decode the operation, and their error would not name the cause.
-Result<void> set_list(const MountedDirectory& directory, const SetChangeListOp& op) {
-  const Result<ChangeListsReply> known = directory.change_lists({});
-  return known ? directory.apply(op) : known.error();
-}
-
-}  // namespace
 
 Result<uint64_t> parse_list_keep_ms(std::string_view text) {
   Result<uint64_t> time_ms = parse_typed_duration_ms(text);
@@ -30,11 +21,11 @@ Result<uint64_t> parse_list_max_bytes(std::string_view text) {
 }
 
 Result<void> turn_changes_on(const MountedDirectory& directory, uint64_t keep_ms, uint64_t max_bytes) {
-  return set_list(directory, {.on = true, .keep_ms = keep_ms, .max_bytes = max_bytes});
+  return directory.apply(SetChangeListOp{.on = true, .keep_ms = keep_ms, .max_bytes = max_bytes});
 }
 
 Result<void> turn_changes_off(const MountedDirectory& directory) {
-  return set_list(directory, {.on = false});
+  return directory.apply(SetChangeListOp{.on = false});
 }
 
 Result<ChangeListsReply> change_lists_of(const MountedDirectory& directory, bool below) {

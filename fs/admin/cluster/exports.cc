@@ -1,7 +1,5 @@
 #include "fs/admin/cluster/exports.h"
 
-#include <algorithm>
-
 #include "fs/admin/cluster/ask_masters.h"
 
 namespace cairn {
@@ -19,15 +17,9 @@ Task<Result<ExportRules>> list_exports(RealWorld& world, Cluster cluster) {
   co_return std::move(reply->rules);
 }
 
-// A master up to 0.4.0 ignores the rate limit, and reports success.
 Task<Result<SetExportReply>> add_export(RealWorld& world, Cluster cluster, ExportRule rule) {
-  const SetExportRequest request{.rule = std::move(rule)};
-  Result<SetExportReply> reply = co_await ask_masters(world, std::move(cluster), request, kExportLimit, kExportLimit);
-  const auto has_limit = [&request](const ExportRule& one) { return one.rate == request.rule.rate; };
-  if (!reply || !request.rule.rate.any() || std::ranges::any_of(reply->rules, has_limit)) co_return reply;
-  co_return Error(ErrorCode::kNotSupported,
-                  "the export was added without its rate limit, because the leading master runs an older version than "
-                  "0.5.0: upgrade the masters, and add it again");
+  SetExportRequest request{.rule = std::move(rule)};
+  return ask_masters(world, std::move(cluster), std::move(request), kExportLimit, kExportLimit);
 }
 
 Task<Result<SetExportReply>> remove_export(RealWorld& world, Cluster cluster, ExportRule rule) {

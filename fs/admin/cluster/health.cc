@@ -44,7 +44,7 @@ Health health_of(const ClusterStatus& status) {
             .summary = known ? "The cluster is healthy." : "The cluster is healthy, as far as is known.",
             .advice = ""};
   }
-  const ChunkHealth& chunks = reachable_of(*status.leader);
+  const ChunkHealth& chunks = status.leader->reachable;
   Health health{.level = "critical", .summary = "", .advice = advice_for(status)};
   const std::optional<Survival>& survival = status.leader->survival;
   if (chunks.lost > 0 || (survival && survival->known && !survival->losses.readable)) {

@@ -31,7 +31,7 @@ struct Cluster {
 
   Cluster(std::vector<Address> masters_in, ClusterId id_in = {}) : masters(std::move(masters_in)), id(id_in) {}
 };
-// The cluster that a mount belongs to. The id is zero for a mount of another user, or of an earlier release.
+// The cluster that a mount belongs to. The id is zero for a mount of another user.
 Result<Cluster> cluster_of(const KernelMount& mount);
 // Asks the masters for their cluster's id. Commands that show or change a cluster name it in their output.
 Task<Result<Cluster>> identify_cluster(RealWorld& world, std::vector<Address> masters);

@@ -45,7 +45,7 @@ std::set<std::string> network_hosts_of(const std::string& name, const std::vecto
 }
 
 // Selects the servers on a machine or at an address, else the one whose id starts with `name`. A server that reports
-// no name, because it runs 0.4.0 or does not answer, is on the machine of another server with the same network host.
+// no name, because it does not answer, is on the machine of another server with the same network host.
 Result<void> choose(const std::string& name, const std::vector<ServerStatus>& servers, const SeenGroup& group,
                     StoppingServers& chosen) {
   const Result<Address> named = parse_address(name);
@@ -144,9 +144,6 @@ Task<Result<CheckStopReply>> ask_loss(RealWorld& world, std::vector<Address> mas
     for (bool last = false; !last;) {
       progress.update({.what = "checking chunks", .done = loss.chunks, .total = replicas});
       Result<CheckStopReply> page = co_await ask_masters(world, masters, request, kAskLimit);
-      if (page.failed_with(ErrorCode::kNotSupported))
-        co_return Error(ErrorCode::kNotSupported,
-                        "the leader runs an older version than 0.3.0: upgrade the masters first");
       if (!page) co_return page.error();
       loss.chunks += page->chunks;
       loss.unreadable += page->unreadable;

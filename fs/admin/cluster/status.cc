@@ -72,7 +72,7 @@ Task<ClusterStatus> cluster_status(RealWorld& world, std::vector<Address> master
   if (leader) group.no_access.reset();
   if (group.no_access) leader = *group.no_access;
   std::vector<Warning> warnings = group.warnings();
-  if (leader) std::ranges::move(warnings_of(*leader), std::back_inserter(warnings));
+  if (leader) std::ranges::copy(leader->coded_warnings, std::back_inserter(warnings));
   ClusterStatus status{.leader = std::move(leader), .group = std::move(group), .warnings = std::move(warnings)};
   add_certificates(status, world);
   co_return status;
@@ -82,11 +82,6 @@ Task<Survival> ask_survival(RealWorld& world, std::vector<Address> masters, std:
   const StatusRequest request{.sessions_max = 1, .without = std::move(without)};
   const Result<StatusReply> status = co_await ask_masters(world, std::move(masters), request, kAskLimit);
   co_return survival_of(status);
-}
-
-// Masters up to 0.2.0 do not count reachable replicas.
-const ChunkHealth& reachable_of(const StatusReply& status) {
-  return status.reachable.total > 0 ? status.reachable : status.health;
 }
 
 }  // namespace cairn

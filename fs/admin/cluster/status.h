@@ -25,7 +25,4 @@ Task<ClusterStatus> cluster_status(RealWorld& world, std::vector<Address> master
 // What the data survives now, as if the chunkservers `without` were down. An error makes it not known.
 Task<Survival> ask_survival(RealWorld& world, std::vector<Address> masters, std::vector<ServerId> without);
 
-// The health of chunks without the replicas on chunkservers that are down.
-const ChunkHealth& reachable_of(const StatusReply& status);
-
 }  // namespace cairn

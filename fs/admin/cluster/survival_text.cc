@@ -18,7 +18,7 @@ std::string any_of_kind(uint8_t count, std::string_view kind) {
 
 Survival survival_of(const Result<StatusReply>& leader) {
   if (!leader) return {.unknown_because = "no master leads"};
-  return leader->survival.value_or(Survival{.unknown_because = "the leading master runs " + leader->program});
+  return leader->survival.value_or(Survival{.unknown_because = "the leader has not reported it"});
 }
 
 // Chunkservers are named only where they tell more than machines.

@@ -8,7 +8,7 @@
 
 namespace cairn {
 
-// The leader's answer. It is not known without a leader, or with one up to 0.4.0.
+// The leader's answer. It is not known without a leader.
 Survival survival_of(const Result<StatusReply>& leader);
 
 // Such as: any 2 disks, any 2 machines, any 1 domain like "rack-a"

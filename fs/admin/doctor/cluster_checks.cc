@@ -205,14 +205,12 @@ class ClusterChecks {
     begin("certificates");
     const Result<StatusReply>& leader = seen_.status.leader;
     ExpiringCertificates expiring = seen_.status.certificates;
-    Cases unreported;
     Cases unexamined;
     for (const ProbedServer& server : seen_.servers) {
       if (server.reach == Reach::kAll && server.error && server.error->code == ErrorCode::kUnauthorized)
         unexamined = {any_clock_ ? "the disks of the servers and the clocks of the chunkservers were not checked"
                                  : "the clocks and disks of the servers were not checked"};
       if (leader && leader->certificates) continue;
-      if (seen_.uses_tls && leader) unreported = {"the leader does not report the certificates of mounts and servers"};
       if (!server.examined || server.examined->certificate_expires == 0) continue;
       add_if_expiring(expiring,
                       {.holder = server.name(),
@@ -222,18 +220,14 @@ class ClusterChecks {
     }
     report_expiry(std::move(expiring), seen_.stored_certificates, leader ? leader->cluster : ClusterId(), seen_.now,
                   diagnosis_);
-    add("expiry_not_reported", false, unreported, "upgrade the masters, or run 'cairn doctor' on each machine");
     add("not_administrator", false, unexamined, "run this command with an administrator's certificate");
   }
 
   void check_versions() {
     begin("versions");
     std::map<std::string, std::string> examples{{version_of(seen_.program), "this command"}};
-    Cases unexamined;
     for (const ProbedServer& server : seen_.servers) {
       if (!server.program.empty()) examples.emplace(version_of(server.program), server.name());
-      if (server.error && server.error->code == ErrorCode::kNotSupported)
-        unexamined.push_back("the clock and disks of " + server.name() + " are not reported");
     }
     for (const SessionStatus& session :
          seen_.status.leader ? seen_.status.leader->sessions : std::vector<SessionStatus>()) {
@@ -245,7 +239,6 @@ class ClusterChecks {
       versions.push_back(fmt::format("{} runs {}", example, version));
     if (versions.size() > 1)
       add("mixed_versions", false, versions, "finish the upgrade: masters first, then chunkservers and mounts");
-    add("not_reported", false, unexamined, "upgrade it to 0.4.0 or later");
   }
 
   static bool is_tested(std::string_view filesystem) {

@@ -61,10 +61,8 @@ Task<Result<typename Method<Request>::Reply>> probe_clock(World& world, RpcClien
   const WallTime asked = world.clock().wall();
   auto answer = co_await typed_call(client, Request{}, {.deadline = world.clock().now() + kPingLimit});
   if (!answer) co_return answer.error();
-  if (answer->reply.now != 0) {
-    server.clock_error = Duration(world.clock().wall().ns - asked.ns) / 2;
-    server.clock_ahead = Duration(answer->reply.now - asked.ns) - server.clock_error;
-  }
+  server.clock_error = Duration(world.clock().wall().ns - asked.ns) / 2;
+  server.clock_ahead = Duration(answer->reply.now - asked.ns) - server.clock_error;
   co_return std::move(answer->reply);
 }
 
@@ -146,7 +144,6 @@ Task<Examination> examine_cluster(RealWorld& world, std::vector<Address> masters
   co_return Examination{.status = std::move(status),
                         .servers = std::move(servers),
                         .stored_certificates = std::move(stored),
-                        .uses_tls = world.transport().certificate().has_value(),
                         .now = world.clock().wall(),
                         .program = "cairn " + std::string(version())};
 }

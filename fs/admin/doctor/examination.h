@@ -41,7 +41,6 @@ struct Examination {
   ClusterStatus status;
   std::vector<ProbedServer> servers;
   std::vector<StoredCertificate> stored_certificates;
-  bool uses_tls = false;  // this command
   WallTime now;
   std::string program;  // this command, with its version
 };

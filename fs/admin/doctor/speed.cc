@@ -36,8 +36,6 @@ std::string remedy_for(WaitKind kind) {
       return "check the link's speed and round trip, and whether the processors of both machines are busy";
     case WaitKind::kServer:
       return "check whether the server's processor is busy; 'cairn top' shows its other users";
-    case WaitKind::kNotReported:
-      return "upgrade the server to see more";
     case WaitKind::kMemory:
       return "the cluster takes the data more slowly than it is written";
     case WaitKind::kOther:

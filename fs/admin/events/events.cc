@@ -8,10 +8,7 @@
 namespace cairn {
 
 Task<Result<EventsReply>> list_events(RealWorld& world, Cluster cluster) {
-  Result<EventsReply> reply = co_await ask_masters(world, std::move(cluster), EventsRequest{}, kAskLimit);
-  if (reply.failed_with(ErrorCode::kNotSupported))
-    co_return Error(ErrorCode::kNotSupported, "the leading master keeps no events: upgrade the masters to 0.5.0");
-  co_return reply;
+  return ask_masters(world, std::move(cluster), EventsRequest{}, kAskLimit);
 }
 
 boost::json::object events_json(const EventsReply& reply) {
@@ -23,7 +20,7 @@ boost::json::object events_json(const EventsReply& reply) {
   }
   boost::json::value since;
   if (!reply.events.empty()) since = utc_text(reply.events.front().time_ns);
-  return {{"complete_since", std::move(since)}, {"stored", reply.stored}, {"events", std::move(events)}};
+  return {{"complete_since", std::move(since)}, {"events", std::move(events)}};
 }
 
 }  // namespace cairn

@@ -89,9 +89,9 @@ Result<std::vector<InodeId>> inodes_of(const MountedFile& file, const std::strin
   if (!recursive) return inodes;
   if (::stat(path.c_str(), &top) != 0) return errno_error(path);
   if (!S_ISDIR(top.st_mode)) return inodes;
-  // A command makes the mount report all its changes. Mounts up to 0.2.0 need a request for each directory.
+  // A command makes the mount report all its changes.
   const Result<MountedDirectory> directory = MountedDirectory::open(path, nullptr);
-  const bool has_commands = directory && directory->settings();
+  if (directory) (void)directory->settings();
   std::error_code failed;
   for (std::filesystem::recursive_directory_iterator it(path, failed), end; !failed && it != end;
        it.increment(failed)) {
@@ -102,12 +102,11 @@ Result<std::vector<InodeId>> inodes_of(const MountedFile& file, const std::strin
       it.disable_recursion_pending();
       continue;
     }
-    if (S_ISDIR(st.st_mode) && !has_commands) report_changes(it->path());
     if (S_ISDIR(st.st_mode) || S_ISREG(st.st_mode))
       inodes.push_back(inode_number(it->path(), st.st_ino, Symlink::kItself));
   }
   if (failed) return errno_error(path, failed);
-  if (has_commands) (void)directory->settings();  // for the files that were created during the walk
+  if (directory) (void)directory->settings();  // for the files that were created during the walk
   return inodes;
 }
 
@@ -131,19 +130,15 @@ Task<Result<ColdStatus>> get_cold_status(RealWorld& world, Cluster cluster, std:
   const StatusRequest request{.sessions_max = 1, .cold_label = std::move(label)};
   Result<StatusReply> status = co_await ask_masters(world, std::move(cluster), request, kAskLimit);
   if (!status) co_return status.error();
-  if (!status->cold)
-    co_return Error(ErrorCode::kNotSupported,
-                    "cold goals need masters of 0.4.0 or later, but the leader is " + status->program);
-  co_return std::move(*status->cold);
+  co_return status->cold.value_or(ColdStatus());
 }
 
 Task<Result<int>> set_default_goal(RealWorld& world, Cluster cluster, int copies, int min_copies) {
   const SetDefaultGoalRequest request{.copies = static_cast<uint8_t>(copies),
                                       .min_copies = static_cast<uint8_t>(min_copies)};
   const Result<SetDefaultGoalReply> reply = co_await ask_masters(world, std::move(cluster), request, kAskLimit);
-  if (reply) co_return int{reply->min_copies};
-  if (!reply.failed_with(ErrorCode::kNotSupported)) co_return reply.error();
-  co_return reply.error().in("this needs a finalized cluster with masters of 0.7.0");
+  if (!reply) co_return reply.error();
+  co_return int{reply->min_copies};
 }
 
 Result<GoalTarget> find_goal_target(const std::string& path, bool recursive, const ShowProgress& show) {
@@ -160,10 +155,6 @@ Task<Result<void>> set_goals(RealWorld& world, std::vector<GoalTarget> targets, 
   const Cluster& cluster = targets.front().cluster;
   Result<std::shared_ptr<Credentials>> secured = use_client_tls(world, cluster.masters);
   if (!secured) co_return secured.error();
-  if (goal.cold || goal.now) {  // an earlier master would ignore them
-    const Result<ColdStatus> known = co_await get_cold_status(world, cluster, {});
-    if (!known) co_return known.error();
-  }
   const ClientOptions options{.masters = cluster.masters, .program = "cairn goal " + std::string(version())};
   MasterLink link(world, options);
   link.set_cluster(cluster.id);

@@ -12,9 +12,9 @@
 namespace cairn {
 
 Task<Result<FileGoal>> get_goal(RealWorld& world, MountedFile file);
-// Whether the file's cluster has any snapshot. Always false with a leader up to 0.4.0.
+// Whether the file's cluster has any snapshot.
 Task<Result<bool>> cluster_has_snapshots(RealWorld& world, MountedFile file);
-// kNotSupported if the masters know no cold goals. `label`: as in StatusRequest::cold_label.
+// `label`: as in StatusRequest::cold_label.
 Task<Result<ColdStatus>> get_cold_status(RealWorld& world, Cluster cluster, std::string label);
 
 // Changes the cluster's default. `min_copies`: 0 keeps it, up to `copies`. Returns the new minimum.

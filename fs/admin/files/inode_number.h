@@ -14,7 +14,7 @@ namespace cairn {
 
 enum class Symlink : uint8_t { kItself, kFollow };
 
-// `shown`: the st_ino of the file at `path`. Mounts up to 0.3.0 show the real number, and lack the attribute.
+// `shown`: the st_ino of the file at `path`.
 inline InodeId inode_number(const std::string& path, uint64_t shown, Symlink symlink) {
   if (shown < kFirstShownInSnapshot) return InodeId(shown);
   std::array<char, 20> digits{};

@@ -119,7 +119,7 @@ class Warming {
   void note(const Block& block, int error_number, Warmed result) {
     const std::scoped_lock lock(mutex_);
     const WarmFile& file = files_[block.file];
-    if (error_number == ENOTTY) return fail(file.path + " is not on a Cairn mount of version 0.4.0 or later");
+    if (error_number == ENOTTY) return fail(file.path + " is not on a Cairn mount");
     if (error_number != 0) {
       errno = error_number;
       if (failed_files_.insert(block.file).second) note_error(errno_error(file.path));

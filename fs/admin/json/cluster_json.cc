@@ -108,7 +108,7 @@ boost::json::object chunk_counts_json(const StatusReply& status) {
                              {"over_goal", health.over_goal},
                              {"unverified", health.unverified},
                              {"garbage", health.garbage}};
-  const ChunkHealth reachable = reachable_of(status);
+  const ChunkHealth& reachable = status.reachable;
   chunks["reachable"] = {{"healthy", reachable.healthy},     {"under_goal", reachable.under_goal},
                          {"single_copy", reachable.at_risk}, {"at_risk", reachable.at_risk},
                          {"lost", reachable.lost},           {"over_goal", reachable.over_goal},

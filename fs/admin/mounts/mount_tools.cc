@@ -14,15 +14,13 @@ namespace cairn {
 
 namespace {
 
-// The fields of the last line with `event` from a process. Release 0.1.0 does not log the process id.
+// The fields of the last line with `event` from a process.
 std::optional<std::string_view> last_line_of(std::string_view log, std::string_view event, pid_t process) {
-  constexpr std::string_view kProcess = " pid=";
-  std::string end = fmt::format("{}{}", kProcess, process);
+  const std::string end = fmt::format(" pid={}", process);
   for (size_t at = log.rfind(event); at != log.npos && at > 0; at = log.rfind(event, at - 1)) {
     std::string_view line = log.substr(at + event.size());
     line = line.substr(0, line.find('\n'));
     if (line.ends_with(end)) return line.substr(0, line.size() - end.size());
-    if (!line.contains(kProcess)) return line;
   }
   return std::nullopt;
 }

@@ -18,8 +18,7 @@ constexpr Duration kWatchdogWait = std::chrono::seconds(70);
 Result<Duration> replace_mount_process(const MountRecord& record) {
   if (record.watchdog_socket.empty()) {
     return Error(ErrorCode::kNotSupported,
-                 "its process cannot be replaced, because it belongs to an earlier release or has the "
-                 "option norestart; unmount and mount again");
+                 "its process cannot be replaced, because it has the option norestart; unmount and mount again");
   }
   if (is_stopped(record.guardian.pid)) {
     return Error(ErrorCode::kBusy, fmt::format("the mount's watchdog is stopped; continue it with 'kill -CONT {} {}'",

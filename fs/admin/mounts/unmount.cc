@@ -160,7 +160,6 @@ Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportSt
   const std::vector<KernelMount> mounts = kernel_mounts();
   const auto place = std::ranges::find(mounts, target, &KernelMount::mountpoint);
   const bool mounted = place != mounts.end();
-  if (mounted && record && record->device_number == 0) record->device_number = place->device_number;
   if (!mounted && !record) return Error(ErrorCode::kNotFound, "umount " + mountpoint + ": not a Cairn mount");
   // A bind mount may be the last place of its filesystem.
   if (mounted && !record) {

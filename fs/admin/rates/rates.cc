@@ -14,14 +14,8 @@ std::string_view without_per_second(std::string_view text) {
   return text;
 }
 
-Error rates_need_upgrade() {
-  return Error(ErrorCode::kNotSupported,
-               "this mount or the leading master runs an older version than 0.5.0: upgrade both");
-}
-
 Result<InodeRates> rates_in(const MountedDirectory& directory) {
   Result<RatesReply> reply = directory.rates();
-  if (reply.failed_with(ErrorCode::kNotSupported)) return rates_need_upgrade();
   if (!reply) return reply.error();
   if (reply->inodes.empty())
     return Error(ErrorCode::kInvalid, "it was removed, or is in a snapshot: name a directory above it");
@@ -79,22 +73,14 @@ Result<std::vector<AppliedRate>> rates_below(const MountedDirectory& directory, 
   return rates;
 }
 
-// Older mounts and masters ignore these fields of the operation, and report success. But they refuse the question.
 Result<void> set_rate(const MountedDirectory& directory, std::optional<uint64_t> bytes_per_second,
                       std::optional<uint64_t> changes_per_second) {
-  const Result<void> done =
-      directory.apply(SetTreeOp{.bytes_per_second = bytes_per_second, .changes_per_second = changes_per_second});
-  const Result<RateLimit> now = done ? own_rate(directory) : done.error();
-  if (!now) return now.error();
-  if (now->bytes_per_second == bytes_per_second.value_or(now->bytes_per_second) &&
-      now->changes_per_second == changes_per_second.value_or(now->changes_per_second))
-    return {};
-  return Error(ErrorCode::kConflict, "another command or an election has interfered: set the limit again");
+  return directory.apply(SetTreeOp{.bytes_per_second = bytes_per_second, .changes_per_second = changes_per_second});
 }
 
 Result<void> remove_rate(const MountedDirectory& directory) {
   const Result<RateLimit> own = own_rate(directory);
-  if (!own) return own.failed_with(ErrorCode::kNotSupported) ? Result<void>() : own.error();
+  if (!own) return own.error();
   return own->any() ? set_rate(directory, 0, 0) : Result<void>();
 }
 

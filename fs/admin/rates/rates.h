@@ -23,7 +23,7 @@ Result<std::vector<AppliedRate>> rates_below(const MountedDirectory& directory, 
 // Changes the directory's own limits. No value: that one stays; 0: it is removed.
 Result<void> set_rate(const MountedDirectory& directory, std::optional<uint64_t> bytes_per_second,
                       std::optional<uint64_t> changes_per_second);
-// Removes the directory's own limits, if it has any. Also works with older mounts and masters.
+// Removes the directory's own limits, if it has any.
 Result<void> remove_rate(const MountedDirectory& directory);
 
 }  // namespace cairn

@@ -5,8 +5,7 @@
 //   cairn@ROLE,ROLE@MASTERS@AUTHORITY@CERTIFICATE;CERTIFICATE@KEY;KEY@CHECKSUM
 //
 // Certificates and keys are the base64 of their PEM form, several of one kind separated by commas. The checksum detects
-// an incomplete copy. A comma after the last key means `cluster_exists`. Releases up to 0.6.0 ignore that comma, and
-// refuse several roles.
+// an incomplete copy. A comma after the last key means `cluster_exists`.
 #pragma once
 
 #include <string>

@@ -135,9 +135,8 @@ Result<void> inherit_settings(const RoleJoin& join, const std::vector<Address>& 
                                      kMasterAttempt)
                        : address.error();
   }
-  if (!examined && !examined.failed_with(ErrorCode::kNotSupported))
-    return examined.error().in("reading the settings of the master " + model->address);
-  if (!examined || examined->settings.empty()) {
+  if (!examined) return examined.error().in("reading the settings of the master " + model->address);
+  if (examined->settings.empty()) {
     join.report.warning("no other master reports its settings: if you had changed any, add them to " + config.path());
     return {};
   }

@@ -68,10 +68,6 @@ Result<void> CarriedSettings::apply_to(const MountedDirectory& clone) const {
 }
 
 std::vector<std::string> CarriedSettings::leave(const MountedDirectory& previous) const {
-  if (!live_.lists_subtrees)
-    return {
-        "any quotas, trash times and schedules of subdirectories: the mount or a master runs an older version than "
-        "0.4.0"};
   std::vector<std::string> stayed;
   for (const Subtree& subtree : live_.subtrees) {
     if (subtree.snapshots > 0) stayed.push_back("the snapshots of " + subtree.path);

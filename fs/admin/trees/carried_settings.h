@@ -21,8 +21,7 @@ class CarriedSettings {
   // Changes nothing. kPermission if the user could not set them all.
   static Result<CarriedSettings> read(const MountedDirectory& live, const MountedDirectory& snapshot);
 
-  // The subdirectories with a list of changes, an export, a claim or a mirror, which a clone cannot get. Masters up to
-  // 0.5.0 name none.
+  // The subdirectories with a list of changes, an export, a claim or a mirror, which a clone cannot get.
   const std::vector<std::string>& irreplaceable() const { return irreplaceable_; }
 
   Result<void> apply_to(const MountedDirectory& clone) const;

@@ -24,9 +24,6 @@ namespace cairn {
 namespace {
 
 constexpr int kAttempts = 5;  // if the file changes meanwhile
-// If the mount cannot share a file's chunks, the kernel silently reads and writes them, but less than this per call.
-// Mounts before 0.6.0 lack kWasSharedIoctl.
-constexpr off_t kCertainlySharedBytes = off_t{1} << 31;
 constexpr size_t kAtOnceBytes = size_t{1} << 40;
 
 // The new file under a temporary name. The destructor deletes it unless finish() has renamed it. If this process is
@@ -106,7 +103,8 @@ Result<void> clone_content(int from, int to) {
       if (copied == 0) break;  // the file was truncated
     }
     if (::fstat(from, &after) != 0) return errno_error("the file");
-    const bool shared = calls == 1 && (read >= kCertainlySharedBytes || ::ioctl(to, kWasSharedIoctl) == 0);
+    // If the mount cannot share a file's chunks, the kernel silently reads and writes them.
+    const bool shared = calls == 1 && ::ioctl(to, kWasSharedIoctl) == 0;
     const bool atomic = calls == 0 || (shared && read == after.st_size);
     if (read == before.st_size && (atomic || same_content(before, after))) return {};
   }

@@ -34,28 +34,12 @@ Result<std::string> call_mount(int directory, uint16_t method, const std::string
   std::memcpy(exchange.bytes.data() + message.size(), &ticket, sizeof ticket);
   if (::ioctl(directory, kTreeIoctl, &exchange) != 0) {
     if (errno == kProofsLost) return Error(ErrorCode::kAgain, "the mount is restarting or busy");
-    if (errno != ENOTTY) return errno_error("the mount");
-    return Error(ErrorCode::kNotSupported,
-                 "the mount runs an older version of Cairn than this command: upgrade it, and mount again");
+    return errno_error("the mount");
   }
   std::string answer(exchange.bytes.data(), std::min<size_t>(exchange.length, exchange.bytes.size()));
   if (exchange.error == 0) return answer;
   const ErrorCode code = error_code_from_wire(exchange.error);
   return Error(code, answer.empty() ? std::strerror(to_errno(code)) : answer);
-}
-
-// Mounts of 0.3.0 know the ioctl, but refuse other methods than theirs.
-template <class Body>
-Result<Body> if_mount_counts(Result<Body> answer) {
-  if (!answer.failed_with(ErrorCode::kInvalid) && !answer.failed_with(ErrorCode::kNotSupported)) return answer;
-  return Error(ErrorCode::kNotSupported, "the mount runs an older version than 0.4.0: upgrade it with 'cairn remount'");
-}
-
-template <class Body>
-Result<Body> if_lists_are_known(Result<Body> answer) {
-  if (!answer.failed_with(ErrorCode::kNotSupported)) return answer;
-  return Error(ErrorCode::kNotSupported,
-               "this mount or the leading master runs an older version than 0.6.0: upgrade both");
 }
 
 }  // namespace
@@ -73,7 +57,7 @@ MountedDirectory::MountedDirectory(OwnedFile descriptor, ShowProgress progress)
     : descriptor_(std::move(descriptor)), progress_(std::move(progress)) {
   if (::fgetxattr(descriptor_.fd(), kUnknownCallerXattr, nullptr, 0) == 0) {
     proves_user_ = true;
-  } else if (errno == ENODATA) {  // mounts of release 0.3.0 return EOPNOTSUPP, and accept no proofs
+  } else {
     const std::optional<KernelMount> mount = mount_of_descriptor(descriptor_.fd());
     proves_user_ = mount && mount->idmapped;
   }
@@ -145,8 +129,7 @@ Result<void> MountedDirectory::apply(const MetaOp& op, int target) const {
 
 Result<void> MountedDirectory::sync() const {
   if (::ioctl(descriptor(), kSyncTreeIoctl) == 0) return {};
-  if (errno != ENOTTY) return errno_error("the mount");
-  return Error(ErrorCode::kNotSupported, "the mount runs an older version than 0.4.0: upgrade it with 'cairn remount'");
+  return errno_error("the mount");
 }
 
 Result<TreeInfoReply> MountedDirectory::settings() const {
@@ -173,7 +156,7 @@ Result<TreeInfoReply> MountedDirectory::subtrees() const {
   Result<TreeInfoReply> all = ask(TreeInfoRequest{.subtrees = true});
   while (all && all->next != 0) {
     Result<TreeInfoReply> page = ask(TreeInfoRequest{.after = all->next, .subtrees = true});
-    if (!page || !page->lists_subtrees) return page;
+    if (!page) return page;
     std::ranges::move(page->subtrees, std::back_inserter(all->subtrees));
     all->next = page->next;
   }
@@ -186,9 +169,6 @@ Result<std::vector<ClaimInfo>> MountedDirectory::claims(bool own_only) const {
   do {
     Result<TreeInfoReply> page = ask(request);
     if (!page) return page.error();
-    if (!page->lists_claims)
-      return Error(ErrorCode::kNotSupported,
-                   "this mount or the leading master runs an older version than 0.5.0: upgrade both");
     std::ranges::move(page->claims, std::back_inserter(all));
     request.after = page->next;
   } while (request.after != 0);
@@ -228,7 +208,7 @@ Result<std::vector<AccountInfo>> MountedDirectory::accounts(AccountChoice choice
 }
 
 Result<RatesReply> MountedDirectory::rates() const {
-  return if_mount_counts(ask(RatesRequest{}));
+  return ask(RatesRequest{});
 }
 
 Result<SnapshotChangesReply> MountedDirectory::snapshot_changes(const SnapshotChangesRequest& request) const {
@@ -236,7 +216,7 @@ Result<SnapshotChangesReply> MountedDirectory::snapshot_changes(const SnapshotCh
 }
 
 Result<ChangeListsReply> MountedDirectory::change_lists(const ChangeListsRequest& request) const {
-  return if_lists_are_known(ask(request));
+  return ask(request);
 }
 
 Result<ReadChangesReply> MountedDirectory::read_changes(const ReadChangesRequest& request) const {
@@ -244,15 +224,15 @@ Result<ReadChangesReply> MountedDirectory::read_changes(const ReadChangesRequest
   const Result<ProofTicket> ticket = give_proofs(kMethod, -1);
   const Result<std::string> answer =
       ticket ? call_mount(descriptor(), kMethod, encode(request), *ticket) : ticket.error();
-  return if_lists_are_known(answer ? decode<ReadChangesReply>(*answer) : answer.error());
+  return answer ? decode<ReadChangesReply>(*answer) : answer.error();
 }
 
 Result<ActivityReply> MountedDirectory::activity() const {
-  return if_mount_counts(ask(ActivityRequest{.details = true}));
+  return ask(ActivityRequest{.details = true});
 }
 
 Result<TraceReply> MountedDirectory::trace(const TraceRequest& request) const {
-  return if_mount_counts(ask(request));
+  return ask(request);
 }
 
 std::filesystem::path without_trailing_slashes(std::string path) {

@@ -49,11 +49,10 @@ class MountedDirectory {
   Result<ListTrashReply> trash(size_t entries_max = SIZE_MAX) const;
   // Empty if no such account exists.
   Result<std::vector<AccountInfo>> accounts(AccountChoice choice, AccountId account = {}) const;
-  // kNotSupported if the mount or the master is older than 0.5.0.
   Result<RatesReply> rates() const;
-  // For administrators. kNotSupported if the mount or the master is older than 0.5.0.
+  // For administrators.
   Result<SnapshotChangesReply> snapshot_changes(const SnapshotChangesRequest& request) const;
-  // One page each. kNotSupported if the mount or the master is older than 0.6.0.
+  // One page each.
   Result<ChangeListsReply> change_lists(const ChangeListsRequest& request) const;
   // Makes only one attempt, so it may fail with kAgain.
   Result<ReadChangesReply> read_changes(const ReadChangesRequest& request) const;

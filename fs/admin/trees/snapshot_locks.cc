@@ -33,8 +33,6 @@ Task<Result<std::vector<LockedSnapshot>>> list_locked_snapshots(RealWorld& world
   for (;;) {
     const LockedSnapshotsRequest request{.after = all.empty() ? 0 : all.back().snapshot.epoch};
     Result<LockedSnapshotsReply> page = co_await ask_masters(world, cluster, request, kAskLimit);
-    if (page.failed_with(ErrorCode::kNotSupported))
-      co_return Error(ErrorCode::kNotSupported, "the leader is older than 0.6.0, and has no locks");
     if (!page) co_return page.error();
     std::ranges::move(page->snapshots, std::back_inserter(all));
     if (!page->more) co_return all;

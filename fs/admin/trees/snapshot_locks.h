@@ -11,8 +11,7 @@
 
 namespace cairn {
 
-// Fails unless the directory's cluster and mount can set such a lock. The masters would shorten it without a word, and
-// an older mount would drop it. Blocking.
+// Fails unless the directory's cluster can set such a lock. The masters would silently shorten it. Blocking.
 Result<void> check_can_lock(const MountedDirectory& directory, uint64_t lock_ms);
 // The time until the lock of a snapshot ends; 0: it has none. Blocking.
 Result<uint64_t> lock_left_ms(const MountedDirectory& directory, const std::string& name);

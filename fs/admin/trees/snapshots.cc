@@ -36,13 +36,13 @@ Result<std::string> create_unnamed_snapshot(const MountedDirectory& directory, u
   }
 }
 
-// No value unless the user is an administrator and all programs are new enough. Both trees must be listed then.
+// No value unless the user is an administrator. Both trees must be listed then.
 Result<std::optional<ChangedInodes>> ask_changes(const MountedDirectory& directory, uint64_t one_epoch,
                                                  uint64_t other_epoch) {
   ChangedInodes changes(one_epoch, other_epoch);
   while (const std::optional<SnapshotChangesRequest> request = changes.next_request()) {
     const Result<SnapshotChangesReply> reply = directory.snapshot_changes(*request);
-    if (reply.failed_with(ErrorCode::kPermission) || reply.failed_with(ErrorCode::kNotSupported)) return std::nullopt;
+    if (reply.failed_with(ErrorCode::kPermission)) return std::nullopt;
     if (!reply) return reply.error();
     changes.add(*reply);
   }
@@ -89,20 +89,20 @@ Result<std::vector<Difference>> diff_snapshots(const MountedDirectory& directory
 // Whatever fails stays counted as hidden. Beyond the mount's root, the path leads through unrelated directories.
 OuterSnapshots find_outer_snapshots(const MountedDirectory& directory, const std::string& path,
                                     const TreeInfoReply& info) {
-  OuterSnapshots outer{.directories = {}, .hidden = info.above};
+  OuterSnapshots outer{.directories = {}, .hidden = info.above.value_or(SnapshotsAbove())};
   std::error_code ignored;
   const std::filesystem::path inner = std::filesystem::canonical(path, ignored);
   const Result<int> mount = mount_id_of(directory.descriptor(), path);
-  if (!outer.hidden || !mount) return outer;
-  for (std::filesystem::path above = inner; above.has_relative_path() && *outer.hidden != SnapshotsAbove{};) {
+  if (!mount) return outer;
+  for (std::filesystem::path above = inner; above.has_relative_path() && outer.hidden != SnapshotsAbove{};) {
     above = above.parent_path();
     const Result<MountedDirectory> opened = MountedDirectory::open(above, directory.progress());
     if (!opened) continue;
     if (mount_id_of(opened->descriptor(), above).value_or(-1) != *mount) break;
     Result<TreeInfoReply> found = opened->settings_and_snapshots();
     if (!found || (found->snapshots.empty() && found->schedule.every_ms == 0)) continue;
-    outer.hidden->snapshots -= std::min(outer.hidden->snapshots, static_cast<uint32_t>(found->snapshots.size()));
-    if (found->schedule.every_ms != 0 && outer.hidden->schedules > 0) --outer.hidden->schedules;
+    outer.hidden.snapshots -= std::min(outer.hidden.snapshots, static_cast<uint32_t>(found->snapshots.size()));
+    if (found->schedule.every_ms != 0 && outer.hidden.schedules > 0) --outer.hidden.schedules;
     outer.directories.push_back({above, inner.lexically_relative(above), std::move(*found)});
   }
   return outer;

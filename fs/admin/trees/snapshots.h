@@ -31,9 +31,8 @@ struct OuterSnapshots {
     TreeInfoReply info;
   };
   std::vector<Directory> directories;  // those that have some; the nearest first
-  // Of directories that the user cannot open, or that are above the mount or the exports. No value: the mount or the
-  // master is older than 0.7.0, so no directory was examined.
-  std::optional<SnapshotsAbove> hidden;
+  // Of directories that the user cannot open, or that are above the mount or the exports.
+  SnapshotsAbove hidden;
 };
 // `path` is that of `directory`, and `info` has its settings.
 OuterSnapshots find_outer_snapshots(const MountedDirectory& directory, const std::string& path,

@@ -23,10 +23,7 @@ Result<uint64_t> limit_trash_time(const MountedDirectory& directory, uint64_t li
   if (Result<void> done = directory.apply(SetTreeOp{.trash_limit_ms = limit_ms}); !done) return done.error();
   Result<TreeInfoReply> settings = directory.settings();
   if (!settings) return settings.error();
-  if (!settings->trash_limit_ms)
-    return Error(ErrorCode::kNotSupported,
-                 "this mount or the leading master runs an older version than 0.4.0: upgrade both");
-  return *settings->trash_limit_ms;
+  return settings->trash_limit_ms.value_or(0);
 }
 
 Result<TrashPurged> empty_trash(TrashSelection selection) {

@@ -16,7 +16,7 @@ namespace {
 constexpr int64_t kNsInSecond = 1'000'000'000;
 // A longer pause ends a removal: a file manager runs for days, and process ids are reused. Above a failover's pause.
 constexpr int64_t kPauseMaxNs = 120 * kNsInSecond;
-// Likewise if the remover is unknown, as with mounts up to 0.3.0. The pause is the only sign then.
+// Likewise if the remover is unknown, as in entries from 0.3.0. The pause is the only sign then.
 constexpr int64_t kUnknownPauseMaxNs = kNsInSecond;
 // `rm DIRECTORY/*` and a following `rmdir DIRECTORY` count as one removal within this time.
 constexpr int64_t kEmptiedWithinNs = 10 * kNsInSecond;

@@ -82,8 +82,8 @@ void sort_by_removal(std::vector<TrashEntry>& entries) {
   std::ranges::sort(entries, {}, [](const TrashEntry& entry) { return std::pair(entry.removed, entry.inode.value); });
 }
 
-// `unlisted`: ListTrashReply::parents. From 0.6.0, it also has the files of other users, if this user has removed them
-// or owns their directory.
+// `unlisted`: ListTrashReply::parents. It also has the files of other users, if this user has removed them or owns
+// their directory.
 size_t count_foreign_files(const std::vector<TrashEntry>& chosen, const std::vector<TrashEntry>& unlisted) {
   std::set<uint64_t> removals;
   for (const TrashEntry& entry : chosen)
@@ -92,9 +92,8 @@ size_t count_foreign_files(const std::vector<TrashEntry>& chosen, const std::vec
       unlisted, [&](const TrashEntry& entry) { return !entry.directory && removals.contains(entry.removal); }));
 }
 
-// Masters and mounts up to 0.6.0 do not tell whether the user is an administrator.
 TrashSight sight_of(const MountedDirectory& directory, const ListTrashReply& trash, const TrashFilter& filter) {
-  if (trash.all_users.value_or(::geteuid() == 0)) return {};
+  if (trash.all_users.value_or(false)) return {};
   const auto is_hidden_file = [&filter](const TrashEntry& entry) {
     return !entry.directory && entry.removed >= filter.since_ns && entry.removed < filter.before_ns;
   };

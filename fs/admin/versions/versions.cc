@@ -169,7 +169,7 @@ Result<Versions> find_versions(const std::string& typed, const ShowProgress& pro
   if (!done) return done.error();
 
   OuterSnapshots outer = find_outer_snapshots(*base, searched->base, *info);
-  if (outer.hidden) versions.snapshots_hidden = outer.hidden->snapshots;
+  versions.snapshots_hidden = outer.hidden.snapshots;
   outer.directories.push_back({.path = searched->base, .below = {}, .info = std::move(*info)});
   std::vector<SnapshotPlace> places;
   for (const OuterSnapshots::Directory& directory : outer.directories) {

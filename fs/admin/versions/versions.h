@@ -47,9 +47,7 @@ struct Versions {
 
   size_t snapshots_searched = 0;
   size_t snapshots_denied = 0;  // their old permissions keep the caller out
-  // Of directories that the caller cannot open, or that are above the mount. No value: the mount or the master is older
-  // than 0.7.0, so only the nearest directory was searched.
-  std::optional<uint32_t> snapshots_hidden;
+  size_t snapshots_hidden = 0;  // of directories that the caller cannot open, or that are above the mount
   bool trash_is_on = false;
   bool trash_is_partial = false;  // it is too large to look for earlier directories with the same path
   TrashSight sight = {};

@@ -32,9 +32,9 @@ function loadTable(top, page) {
   ], rows.slice(0, ROWS_MAX), top.complete ? "No calls in the last second." : "Waiting for the reports of the mounts …");
 }
 
-function totals({ total, mounts_total: mounts, mounts_not_reported: old }) {
+function totals({ total, mounts_total: mounts, mounts_not_reported: silent }) {
   return h("p", { class: "totals" }, h("b", {}, count(total.calls_per_second)), " calls/s · ", h("b", {}, rate(total.read_bytes_per_second)), " read · ",
-    h("b", {}, rate(total.written_bytes_per_second)), ` written · ${counted(mounts, "mount")}`, old > 0 && ` (${count(old)} not reported)`);
+    h("b", {}, rate(total.written_bytes_per_second)), ` written · ${counted(mounts, "mount")}`, silent > 0 && ` (${count(silent)} not reported)`);
 }
 
 function slowestTable(top) {

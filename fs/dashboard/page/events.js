@@ -5,7 +5,7 @@ import { count, dateAndTime } from "./format.js";
 const EVENTS_SHOWN = 10;
 let unfolded = false;
 
-function eventTable({ events, complete_since: since, stored }, page) {
+function eventTable({ events, complete_since: since }, page) {
   const shown = [...events].reverse().slice(0, unfolded ? undefined : EVENTS_SHOWN);
   const unfold = () => {
     unfolded = true;
@@ -16,8 +16,7 @@ function eventTable({ events, complete_since: since, stored }, page) {
     ["At", (event) => dateAndTime(event.time), "number"],
   ], shown, "No events."),
   shown.length < events.length && h("button", { onclick: unfold }, `Show all ${count(events.length)}`),
-  since && note(`Complete since ${dateAndTime(since)}.`,
-    !stored && " The next election clears this list, because not all masters are known to run 0.5.0.")];
+  since && note(`Complete since ${dateAndTime(since)}.`)];
 }
 
 export function eventsCard(events, page) {

@@ -86,7 +86,7 @@ TEST_F(Doctor, AClientComparesItsClockWithThoseOfTheMasters) {
   seen_.servers[2].clock_ahead = seen_.servers[4].clock_ahead = std::nullopt;
   ASSERT_EQ(findings(), (Checks{"not_administrator", "clock!"}));
   EXPECT_EQ(diagnosis_.findings[1].text, "the clock of this machine is 300 ms ahead of that of master a:0");
-  seen_.servers[0].clock_ahead.reset();  // all masters run 0.6.0
+  seen_.servers[0].clock_ahead.reset();  // no master has reported its time
   EXPECT_EQ(findings(), Checks{"not_administrator"});
   EXPECT_EQ(std::ranges::count(diagnosis_.checked, "clocks"), 0);
 }
@@ -263,12 +263,6 @@ TEST_F(DoctorCertificates, FilesOfOtherClustersAreIgnored) {
   seen_.stored_certificates[0].term.identity.cluster = ClusterId(1);
   ASSERT_EQ(findings(), Checks{"expiry!"});
   EXPECT_TRUE(diagnosis_.findings[0].text.contains("expired on 1970-01-02 00:00 UTC (/c.crt)"));
-}
-
-TEST_F(DoctorCertificates, AnOlderLeaderIsNotTakenForAGoodResult) {
-  seen_.status.leader->certificates.reset();
-  seen_.uses_tls = true;
-  EXPECT_EQ(findings(), Checks{"expiry_not_reported"});
 }
 
 TEST(CertificateFiles, DirectoriesOfConfiguredMountsAreFound) {

@@ -43,8 +43,7 @@ TEST(GoalText, SaysWhatTheClusterSurvives) {
   const Losses losses{.readable = true, .disks = 2, .chunkservers = 1, .machines = 1, .domains = {{1, 0, "a"}}};
   EXPECT_THAT(describe_coding({.survives = losses, .warning = "mind"}, true),
               HasSubstr("survives: any 2 disks, any 1 machine, no domain like \"a\"\nwarning: mind"));
-  EXPECT_THAT(describe_coding({.parts_per_machine = 2, .disks_apart = true}, true), HasSubstr("is not known"))
-      << "masters of 0.4.0 judge by the rules of placement";
+  EXPECT_THAT(describe_coding({}, true), HasSubstr("is not known"));
   EXPECT_THAT(describe_coding({.obstacle = "it rains"}, true), HasSubstr("stay in copies for now, because it rains"));
 }
 
