@@ -72,7 +72,7 @@ bool AccessTimes::many() const {
   return noted_.size() >= kNotedMax / 10;
 }
 
-Task<void> AccessTimes::tell(TimePoint deadline) {
+Task<void> AccessTimes::tell(Deadline deadline) {
   for (bool reported = true; reported;) {
     while (!telling_.empty())
       co_await told_.wait();
@@ -81,7 +81,7 @@ Task<void> AccessTimes::tell(TimePoint deadline) {
   }
 }
 
-Task<bool> AccessTimes::tell_some(InodeId first, TimePoint deadline) {
+Task<bool> AccessTimes::tell_some(InodeId first, Deadline deadline) {
   telling_.insert(noted_.extract(first));
   while (!noted_.empty() && telling_.size() < kTimesMax)
     telling_.insert(noted_.extract(noted_.begin()));

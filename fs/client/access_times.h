@@ -39,11 +39,11 @@ class AccessTimes {
   // For the end of the session: other mounts may have changed any inode.
   void forget_all() { noted_.clear(); }
   // Reports the recorded times. Those that cannot be reported are kept for the next call.
-  Task<void> tell(TimePoint deadline);
+  Task<void> tell(Deadline deadline);
 
  private:
   // Reports the time of `first`, and others up to the size of a message. No other report may be in flight.
-  Task<bool> tell_some(InodeId first, TimePoint deadline);
+  Task<bool> tell_some(InodeId first, Deadline deadline);
 
   Clock& clock_;
   MasterLink& master_;

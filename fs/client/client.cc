@@ -262,9 +262,9 @@ Task<void> Client::wait_taken_over() {
 
 Task<bool> Client::wait_for_masters(RequestId request) {
   Patience& patience = master.patience();
-  const TimePoint deadline = patience.deadline(request);
+  const Deadline deadline = patience.deadline(request);
   while (is_taking_over_ && !patience.is_over(deadline))
-    (void)co_await taken_over.wait_until(patience, deadline);
+    (void)co_await patience.wait(taken_over, deadline);
   co_await master.wait_while_cut_off(deadline);
   co_return !is_cut_off() && !patience.is_abandoned(request);
 }

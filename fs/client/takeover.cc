@@ -94,7 +94,7 @@ void Takeover::lost() {
     lose_writes(inode, writes, "the session could not be continued");
 }
 
-Task<Result<void>> Takeover::complete(TimePoint deadline) {
+Task<Result<void>> Takeover::complete(Deadline deadline) {
   const SessionId session = parts_.master.session();
   Result<void> done = co_await parts_.master.wait_valid(deadline);
   for (const KeptChange& change : parts_.master.unanswered()) {
@@ -118,7 +118,7 @@ Task<Result<void>> Takeover::complete(TimePoint deadline) {
 //
 // The two replies must differ. Operations on trees have empty ones, so they need a change with a visible reply: escrow
 // of an account that does not exist.
-Task<Result<void>> Takeover::learn_outcome(KeptChange change, TimePoint deadline) {
+Task<Result<void>> Takeover::learn_outcome(KeptChange change, Deadline deadline) {
   MetaOp nothing = change.about_trees != 0 ? MetaOp(EscrowOp{}) : MetaOp(ReturnChunksOp{});
   Result<MutationReply> reply =
       co_await parts_.master.mutate_until(std::move(nothing), deadline, {.sequence = change.sequence});
@@ -139,7 +139,7 @@ Task<Result<void>> Takeover::learn_outcome(KeptChange change, TimePoint deadline
 // ---------------------------------------------------------------- written data
 
 // A writer needs the file's attributes, which the last commits of the previous process may have changed.
-Task<Result<void>> Takeover::resume_writes(TimePoint deadline) {
+Task<Result<void>> Takeover::resume_writes(Deadline deadline) {
   const SessionId session = parts_.master.session();
   while (!writes_.empty()) {
     RefreshRequest request;

@@ -69,9 +69,9 @@ class Takeover {
   void restore_inodes();
   void restore_writes();
   bool may_answer_early(const Recall& recall) const;
-  Task<Result<void>> complete(TimePoint deadline);
-  Task<Result<void>> learn_outcome(KeptChange change, TimePoint deadline);
-  Task<Result<void>> resume_writes(TimePoint deadline);
+  Task<Result<void>> complete(Deadline deadline);
+  Task<Result<void>> learn_outcome(KeptChange change, Deadline deadline);
+  Task<Result<void>> resume_writes(Deadline deadline);
   void lose_writes(InodeId inode, const InheritedWrites& writes, const char* reason);
 
   const Parts parts_;

@@ -68,9 +68,9 @@ std::vector<InodeId> CloseReports::take_committed() {
   return committed;
 }
 
-Task<void> CloseReports::report(TimePoint deadline) {
+Task<void> CloseReports::report(Deadline deadline) {
   if (waiting_.empty() && reporting_.free() > 0) co_return;
-  const Result<Semaphore::Permit> turn = co_await reporting_.acquire_until(1, master_.patience(), deadline);
+  const Result<Semaphore::Permit> turn = co_await master_.patience().acquire(reporting_, 1, deadline);
   for (bool goes_on = turn.has_value(); goes_on;) {
     std::vector<InodeId> files = take_committed();
     if (files.empty()) break;
@@ -82,7 +82,7 @@ Task<void> CloseReports::report(TimePoint deadline) {
 }
 
 // A report with an unknown outcome is repeated: a reader copes better with a second `closed` than with none.
-Task<bool> CloseReports::send(std::vector<InodeId> files, TimePoint deadline) {
+Task<bool> CloseReports::send(std::vector<InodeId> files, Deadline deadline) {
   ClosedFilesOp op;
   for (const InodeId id : files)
     op.files.push_back({id, origins_.of_writer(id)});

@@ -26,14 +26,14 @@ class CloseReports {
   // Takes over the closes that the previous process has not reported. The files must have their writers.
   void restore();
   // Reports the files whose data is committed. After a failure, they are reported later.
-  Task<void> report(TimePoint deadline);
+  Task<void> report(Deadline deadline);
 
  private:
   void add(Inode& file);
   Task<void> report_while_waiting();
   // Removes files from `waiting_`, and returns those that must be reported.
   std::vector<InodeId> take_committed();
-  Task<bool> send(std::vector<InodeId> files, TimePoint deadline);
+  Task<bool> send(std::vector<InodeId> files, Deadline deadline);
   void forget(Inode& file);
 
   MasterLink& master_;

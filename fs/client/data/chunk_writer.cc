@@ -422,7 +422,7 @@ Task<bool> ChunkWriter::take_another() {
   co_return true;
 }
 
-Task<void> ChunkWriter::refused_as_old(uint64_t version, TimePoint deadline) {
+Task<void> ChunkWriter::refused_as_old(uint64_t version, Deadline deadline) {
   // A repair that is already running may have asked before the version changed.
   for (bool asked = false; grant_.version == version && (repairing_ || !asked);) {
     if (repairing_) {
@@ -479,16 +479,16 @@ Error ChunkWriter::too_late() const {
   return Error(ErrorCode::kIo, chunk + ": its replicas did not answer in time");
 }
 
-Task<Result<void>> ChunkWriter::wait_until(TimePoint deadline) {
+Task<Result<void>> ChunkWriter::wait_until(Deadline deadline) {
   if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled);
   if (is_refused_) co_return too_late();
   const uint64_t ended = patient_waits_ended_;
-  Result<void> changed = co_await changed_.wait_until(master_.patience(), deadline);
-  if (!changed || (Patience::is_patient(deadline) && ended != patient_waits_ended_)) co_return too_late();
+  Result<void> changed = co_await master_.patience().wait(changed_, deadline);
+  if (!changed || (deadline.is_patient() && ended != patient_waits_ended_)) co_return too_late();
   co_return changed;
 }
 
-Task<Result<void>> ChunkWriter::wait_for_room(TimePoint deadline) {
+Task<Result<void>> ChunkWriter::wait_for_room(Deadline deadline) {
   while (!broken_ &&
          (sending_ + queued_.size() >= kMessagesInFlightMax || writes_.unaccepted() >= kWritesInFlightMax)) {
     Result<void> waited = co_await wait_until(deadline);
@@ -498,11 +498,11 @@ Task<Result<void>> ChunkWriter::wait_for_room(TimePoint deadline) {
   co_return Result<void>();
 }
 
-Task<Result<void>> ChunkWriter::wait_accepted(TimePoint deadline) {
+Task<Result<void>> ChunkWriter::wait_accepted(Deadline deadline) {
   return wait_accepted_up_to(writes_.last(), deadline);
 }
 
-Task<Result<void>> ChunkWriter::wait_accepted_up_to(uint64_t sequence, TimePoint deadline) {
+Task<Result<void>> ChunkWriter::wait_accepted_up_to(uint64_t sequence, Deadline deadline) {
   while (!broken_ && !writes_.accepted_up_to(sequence)) {
     Result<void> waited = co_await wait_until(deadline);
     if (!waited) co_return waited;
@@ -512,7 +512,7 @@ Task<Result<void>> ChunkWriter::wait_accepted_up_to(uint64_t sequence, TimePoint
 }
 
 // A repair makes writes durable, but does not report their space. So the replicas are asked again after it.
-Task<Result<void>> ChunkWriter::sync(TimePoint deadline) {
+Task<Result<void>> ChunkWriter::sync(Deadline deadline) {
   uint64_t target = writes_.last();
   bool ask = !allocated_;  // also if nothing was written since it was opened
   while (writes_.synced() < target || ask) {

@@ -44,7 +44,7 @@ class ChunkWriter {
   };
   // The source of replacements for a new chunk that has too few servers left. See GrantPool.
   struct Spares {
-    std::function<Task<Result<ChunkGrant>>(TimePoint failed_taken_at, TimePoint deadline)> take;
+    std::function<Task<Result<ChunkGrant>>(TimePoint failed_taken_at, Deadline deadline)> take;
     std::function<void(ChunkId)> give_back;
   };
   // `sequence`, `length`, `limit`: from OpenChunkReply. Unless `limit` is UINT32_MAX, the chunk is truncated there
@@ -68,11 +68,11 @@ class ChunkWriter {
   void cut(uint32_t offset);
   void zero(uint32_t offset, uint32_t length);
   // Waits while kMessagesInFlightMax or kWritesInFlightMax is reached.
-  Task<Result<void>> wait_for_room(TimePoint deadline);
+  Task<Result<void>> wait_for_room(Deadline deadline);
   // Waits until all replicas have accepted every write that was taken so far.
-  Task<Result<void>> wait_accepted(TimePoint deadline);
+  Task<Result<void>> wait_accepted(Deadline deadline);
   // Waits until every write that was taken so far is on disk on all replicas.
-  Task<Result<void>> sync(TimePoint deadline);
+  Task<Result<void>> sync(Deadline deadline);
 
   // If the masters find no space, the writes are kept, and sent again later. The waits above then fail with kNoSpace
   // immediately. False: the chunk breaks instead.
@@ -82,7 +82,7 @@ class ChunkWriter {
   Task<void> renew_capability();
   // A replica has refused a read because `version` is too old: the master has bumped it, for example for a replica that
   // has returned. Returns when the new chain is known, or cannot be obtained, or at the deadline.
-  Task<void> refused_as_old(uint64_t version, TimePoint deadline);
+  Task<void> refused_as_old(uint64_t version, Deadline deadline);
 
   ChunkId chunk() const { return grant_.chunk; }
   uint64_t version() const { return grant_.version; }
@@ -125,7 +125,7 @@ class ChunkWriter {
   Task<void> send_queued();
   Route route_for(uint64_t bytes) const;
   Task<void> attempt(RetainedWrites::Range writes, TransferWindow::Ticket ticket);
-  Task<Result<void>> wait_accepted_up_to(uint64_t sequence, TimePoint deadline);
+  Task<Result<void>> wait_accepted_up_to(uint64_t sequence, Deadline deadline);
   ChunkWriteRequest request_for(uint64_t sequence, const Write& write) const;
   // Contains those writes that are still kept, which must be at least one.
   Message message_for(RetainedWrites::Range writes) const;
@@ -148,7 +148,7 @@ class ChunkWriter {
   Task<void> judge_refusal(Error refusal);
   // The servers are full, or the chunk is lost: ends the waits that have patient deadlines.
   void end_patient_waits();
-  Task<Result<void>> wait_until(TimePoint deadline);
+  Task<Result<void>> wait_until(Deadline deadline);
   // The error at a deadline. The data is kept, and sent again.
   Error too_late() const;
 

@@ -8,61 +8,102 @@
 namespace cairn {
 
 namespace {
-// A patient deadline is this time, 146 years after the boot, plus the number of its request in nanoseconds.
-constexpr TimePoint kFirstPatient{Duration(int64_t{1} << 62)};
-constexpr uint64_t kRequestMask = (uint64_t{1} << 61) - 1;  // the kernel uses the highest bit as a flag
-constexpr Clock::TimerId kPatientTimerBit = uint64_t{1} << 63;
+constexpr uint64_t kRequestMask = (uint64_t{1} << 63) - 1;       // the kernel uses the highest bit as a flag
 constexpr Duration kOutageGapMax = std::chrono::seconds(30);     // longer than any attempt
 constexpr Duration kFullAnswerGapMax = std::chrono::seconds(5);  // the masters answer a waiting writer more often
 }  // namespace
 
-Patience::~Patience() {
-  for (const auto& [id, timer] : timers_) {
-    if (timer.real != 0) clock_.cancel(timer.real);
-  }
-}
-
 void Patience::soften() {
   if (!std::exchange(is_hard_, false)) return;
   ends_at_ = ordinary_deadline();
-  for (auto& [id, timer] : timers_)
-    schedule(id, timer);
+  for (Timer& timer : timers_)
+    timer.schedule();
 }
 
 // ---------------------------------------------------------------- deadlines
 
-TimePoint Patience::deadline(uint64_t request) const {
-  return is_hard_ ? for_request(kFirstPatient, request) : ordinary_deadline();
+Deadline Patience::deadline(uint64_t request) const {
+  return {is_hard_ ? Deadline::kPatient : ordinary_deadline(), request};
 }
 
-bool Patience::is_patient(TimePoint deadline) {
-  return deadline >= kFirstPatient && deadline != kNever;
+TimePoint Patience::for_attempt(Deadline deadline) const {
+  return deadline.is_patient() ? std::min(now() + kAttemptMax, ends_at_) : deadline.time_;
 }
 
-TimePoint Patience::for_request(TimePoint deadline, uint64_t request) {
-  return is_patient(deadline) ? kFirstPatient + Duration(static_cast<int64_t>(request & kRequestMask)) : deadline;
-}
-
-TimePoint Patience::unless_patient(TimePoint limit, TimePoint deadline) {
-  return is_patient(deadline) ? deadline : std::min(limit, deadline);
-}
-
-TimePoint Patience::for_attempt(TimePoint deadline) const {
-  return is_patient(deadline) ? std::min(now() + kAttemptMax, ends_at_) : deadline;
-}
-
-TimePoint Patience::end_of(TimePoint deadline) const {
-  if (!is_patient(deadline)) return deadline;
+TimePoint Patience::end_of(Deadline deadline) const {
+  if (!deadline.is_patient()) return deadline.time_;
   return is_abandoned(deadline) ? TimePoint{} : ends_at_;
+}
+
+// ---------------------------------------------------------------- waits
+
+Patience::Timer::Timer(Patience& patience, Deadline deadline, std::move_only_function<void()> fire)
+    : patience_(patience), deadline_(deadline), fire_(std::move(fire)) {
+  if (deadline_.is_patient()) patience_.timers_.push_back(*this);
+  schedule();
+}
+
+Patience::Timer::~Timer() {
+  if (scheduled_ != 0) patience_.clock_.cancel(scheduled_);
+}
+
+void Patience::Timer::schedule() {
+  Clock& clock = patience_.clock_;
+  const TimePoint end = patience_.end_of(deadline_);
+  if (end == kNever) return;
+  if (scheduled_ != 0) clock.cancel(scheduled_);
+  scheduled_ = clock.call_at(deadline_.is_patient() ? std::max(end, clock.now()) : end, [this] {
+    unlink();
+    scheduled_ = 0;
+    std::exchange(fire_, nullptr)();
+  });
+}
+
+// Condition and Semaphore wait with a Clock. This one has a single timer, which ignores its time and fires at the
+// deadline.
+class Patience::TimerClock final : public Clock {
+ public:
+  static constexpr TimePoint kIgnored{};
+  TimerClock(Patience& patience, Deadline deadline) : patience_(patience), deadline_(deadline) {}
+
+  TimePoint now() const override { return patience_.now(); }
+  WallTime wall() const override { return patience_.clock_.wall(); }
+  TimerId call_at(TimePoint /*when*/, std::move_only_function<void()> fire) override {
+    timer_.emplace(patience_, deadline_, std::move(fire));
+    return 1;
+  }
+  void cancel(TimerId /*timer*/) override { timer_.reset(); }
+
+ private:
+  Patience& patience_;
+  const Deadline deadline_;
+  std::optional<Timer> timer_;
+};
+
+Task<Result<void>> Patience::wait(Condition& condition, Deadline deadline) {
+  return deadline.is_patient() ? wait_patiently(condition, deadline) : condition.wait_until(clock_, deadline.time_);
+}
+
+Task<Result<void>> Patience::wait_patiently(Condition& condition, Deadline deadline) {
+  TimerClock clock(*this, deadline);
+  Result<void> notified = co_await condition.wait_until(clock, TimerClock::kIgnored);
+  co_return notified;
+}
+
+Task<Result<Semaphore::Permit>> Patience::acquire(Semaphore& semaphore, uint64_t units, Deadline deadline) {
+  // Each write comes here, so do not allocate a second coroutine frame unless it must wait.
+  if (Semaphore::Permit permit; semaphore.try_acquire(units, permit)) co_return permit;
+  TimerClock clock(*this, deadline);
+  Result<Semaphore::Permit> permit = co_await semaphore.acquire_until(units, clock, TimerClock::kIgnored);
+  co_return permit;
 }
 
 // ---------------------------------------------------------------- abandoned requests
 
 void Patience::abandon(uint64_t request) {
   abandoned_.insert(request & kRequestMask);
-  const TimePoint own = for_request(kFirstPatient, request);
-  for (auto& [id, timer] : timers_) {
-    if (timer.deadline == own) schedule(id, timer);
+  for (Timer& timer : timers_) {
+    if (((timer.deadline_.request_ ^ request) & kRequestMask) == 0) timer.schedule();
   }
 }
 
@@ -74,8 +115,8 @@ bool Patience::is_abandoned(uint64_t request) const {
   return abandoned_.contains(request & kRequestMask);
 }
 
-bool Patience::is_abandoned(TimePoint deadline) const {
-  return is_patient(deadline) && is_abandoned(static_cast<uint64_t>((deadline - kFirstPatient).count()));
+bool Patience::is_abandoned(Deadline deadline) const {
+  return deadline.is_patient() && is_abandoned(deadline.request_);
 }
 
 // ---------------------------------------------------------------- outages
@@ -95,28 +136,6 @@ bool Patience::waits_for_servers() const {
   return outage_ && now() < outage_->last + kOutageGapMax;
 }
 
-// ---------------------------------------------------------------- timers
-
-Clock::TimerId Patience::call_at(TimePoint when, std::move_only_function<void()> fire) {
-  if (!is_patient(when)) return clock_.call_at(when, std::move(fire));
-  const TimerId id = ++last_timer_ | kPatientTimerBit;
-  schedule(id, timers_.emplace(id, PatientTimer{.deadline = when, .fire = std::move(fire)}).first->second);
-  return id;
-}
-
-void Patience::cancel(TimerId timer) {
-  if ((timer & kPatientTimerBit) == 0) return clock_.cancel(timer);
-  const auto found = timers_.extract(timer);
-  if (found && found.mapped().real != 0) clock_.cancel(found.mapped().real);
-}
-
-void Patience::schedule(TimerId id, PatientTimer& timer) {
-  const TimePoint end = end_of(timer.deadline);
-  if (end == kNever) return;
-  if (timer.real != 0) clock_.cancel(timer.real);
-  timer.real = clock_.call_at(std::max(end, now()), [this, id] { timers_.extract(id).mapped().fire(); });
-}
-
 // ---------------------------------------------------------------- SpaceWait
 
 bool SpaceWait::note_full() {
@@ -126,8 +145,8 @@ bool SpaceWait::note_full() {
   return waited_ >= patience_.timeout();
 }
 
-bool SpaceWait::note_full(TimePoint deadline, Duration ahead) {
-  return Patience::is_patient(deadline) ? note_full() : patience_.is_over(deadline, ahead);
+bool SpaceWait::note_full(Deadline deadline, Duration ahead) {
+  return deadline.is_patient() ? note_full() : patience_.is_over(deadline, ahead);
 }
 
 }  // namespace cairn

@@ -41,11 +41,11 @@ GrantPool::Kind& GrantPool::kind_of(Goal goal, uint8_t min_copies) {
   return kinds_.try_emplace({goal.byte(), min_copies}, world_.executor()).first->second;
 }
 
-Task<Result<ChunkGrant>> GrantPool::take(Goal goal, uint8_t min_copies, TimePoint deadline) {
+Task<Result<ChunkGrant>> GrantPool::take(Goal goal, uint8_t min_copies, Deadline deadline) {
   Kind& kind = kind_of(goal, min_copies);
   uint64_t rounds = kind.rounds;
   Patience& patience = master_.patience();
-  const TimePoint until = Patience::unless_patient(patience.now() + kServersWait, deadline);
+  const Deadline until = deadline.is_patient() ? deadline : deadline.at_most(patience.now() + kServersWait);
   SpaceWait space(patience);
   Error too_late(ErrorCode::kTimeout, "the masters did not assign a chunk in time");
   std::optional<ChunkGrant> grant;
@@ -54,7 +54,7 @@ Task<Result<ChunkGrant>> GrantPool::take(Goal goal, uint8_t min_copies, TimePoin
     // a server in them has become silent, it is worth asking again.
     if (!kind.asking && kind.rounds > rounds && kind.last_error) {
       const Error error = *kind.last_error;
-      if (waits_for_room(error) && Patience::is_patient(deadline)) {
+      if (waits_for_room(error) && deadline.is_patient()) {
         if (space.note_full()) co_return Error(ErrorCode::kNoSpace, error.context);
       } else if (waits_for_room(error)) {
         too_late = Error(ErrorCode::kNoSpace, error.context);
@@ -75,7 +75,7 @@ Task<Result<ChunkGrant>> GrantPool::take(Goal goal, uint8_t min_copies, TimePoin
       tasks_.spawn(refill(goal, min_copies));
     }
     if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled);
-    Result<void> answered = co_await kind.answered.wait_until(patience, deadline);
+    Result<void> answered = co_await patience.wait(kind.answered, deadline);
     if (!answered) co_return too_late;
   }
   if (kind.ready.size() < kind.batch / 2 && !kind.asking) {  // refill before it is empty
@@ -87,7 +87,7 @@ Task<Result<ChunkGrant>> GrantPool::take(Goal goal, uint8_t min_copies, TimePoin
 
 // The age does not count from now. Otherwise a slow master's answer could be too old at every attempt.
 Task<Result<ChunkGrant>> GrantPool::take_after_failure(TimePoint failed_taken_at, Goal goal, uint8_t min_copies,
-                                                       TimePoint deadline) {
+                                                       Deadline deadline) {
   std::deque<Ready>& ready = kind_of(goal, min_copies).ready;
   while (!ready.empty() && ready.front().request->asked_at + kGrantAgeAfterFailure < failed_taken_at) {
     give_back({ready.front().grant.chunk});

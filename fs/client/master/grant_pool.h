@@ -25,11 +25,11 @@ class GrantPool {
  public:
   GrantPool(World& world, MasterLink& master, const ServerPool& servers);
   // At the deadline, fails with kNoSpace if the chunkservers are full, or with kTimeout if no master has responded.
-  Task<Result<ChunkGrant>> take(Goal goal, uint8_t min_copies, TimePoint deadline);
+  Task<Result<ChunkGrant>> take(Goal goal, uint8_t min_copies, Deadline deadline);
   // Takes a replacement for a chunk whose servers are down. First returns the grants that were no longer new when that
   // chunk was taken: they may be on the same servers, and the master may know better by now.
   Task<Result<ChunkGrant>> take_after_failure(TimePoint failed_taken_at, Goal goal, uint8_t min_copies,
-                                              TimePoint deadline);
+                                              Deadline deadline);
   // Returns chunks that are not needed, even if they contain data. Runs in the background.
   void give_back(const std::vector<ChunkId>& chunks);
   // A commit has made the chunk part of a file.

@@ -145,12 +145,12 @@ Task<void> Journal::get_numbers() {
 
 // ---------------------------------------------------------------- changes
 
-Task<Result<void>> Journal::wait_for_room(TimePoint deadline) {
+Task<Result<void>> Journal::wait_for_room(Deadline deadline) {
   for (;;) {
     bool old = !entries_.empty() && entries_.front().added + kJournalAgeMax < world_.clock().now();
     if (entries_.size() < kJournalWaitingMax && bytes_ < kJournalBytesMax && !old) co_return Result<void>();
     const NamedWait wait(world_.executor().causes(), world_.clock());
-    Result<void> waited = co_await news_.wait_until(master_.patience(), deadline);
+    Result<void> waited = co_await master_.patience().wait(news_, deadline);
     wait.end(WaitKind::kMemory);
     if (!waited) co_return Error(ErrorCode::kIo, "the masters did not accept earlier changes in time");
   }
@@ -178,7 +178,7 @@ uint64_t Journal::add(MetaOp op, FileTime at, const std::vector<InodeId>& touche
   return append({.entry = {.at = at, .op = std::move(op), .origin = std::move(origin)}, .touched = touched});
 }
 
-Task<Result<MutationReply>> Journal::commit(CommitOp op, bool urgent, TimePoint deadline) {
+Task<Result<MutationReply>> Journal::commit(CommitOp op, bool urgent, Deadline deadline) {
   InodeId id = op.inode;
   auto outcome = std::make_shared<Outcome>();  // the entry may outlive this call
   JournalEntry entry{.at = master_.now(), .op = std::move(op)};
@@ -186,7 +186,7 @@ Task<Result<MutationReply>> Journal::commit(CommitOp op, bool urgent, TimePoint 
   append({.entry = std::move(entry), .touched = {id}, .outcome = outcome});
   if (urgent) hurry(last_);
   while (!outcome->known) {
-    Result<void> waited = co_await news_.wait_until(master_.patience(), deadline);
+    Result<void> waited = co_await master_.patience().wait(news_, deadline);
     if (!waited) co_return Error(ErrorCode::kIo, "the masters did not accept the change in time");
     if (tasks_.stop_requested() && !outcome->known) co_return Error(ErrorCode::kCancelled);
   }
@@ -196,12 +196,12 @@ Task<Result<MutationReply>> Journal::commit(CommitOp op, bool urgent, TimePoint 
   co_return reply;
 }
 
-Task<Result<void>> Journal::wait_for(uint64_t place, TimePoint deadline) {
+Task<Result<void>> Journal::wait_for(uint64_t place, Deadline deadline) {
   if (place <= acknowledged_) co_return Result<void>();
   hurry(place);
   uint64_t losses = losses_;
   while (acknowledged_ < place && losses == losses_) {
-    Result<void> waited = co_await news_.wait_until(master_.patience(), deadline);
+    Result<void> waited = co_await master_.patience().wait(news_, deadline);
     if (!waited) co_return Error(ErrorCode::kIo, "the masters did not accept earlier changes in time");
     if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled);
   }
@@ -215,7 +215,7 @@ bool Journal::untold(InodeId id) const {
   return inode && inode->in_journal;
 }
 
-Task<Result<void>> Journal::wait_told(InodeId id, TimePoint deadline) {
+Task<Result<void>> Journal::wait_told(InodeId id, Deadline deadline) {
   if (!untold(id)) return wait_for(0, deadline);
   return wait_for(id ? inodes_.find(id)->journaled : last_, deadline);
 }

@@ -58,19 +58,19 @@ class Journal final : public OwnChanges {
   // A number for a new inode. 0: none is left, and more have been requested.
   InodeId take_number();
   // Waits while one of the limits above is reached. kIo at the deadline.
-  Task<Result<void>> wait_for_room(TimePoint deadline);
+  Task<Result<void>> wait_for_room(Deadline deadline);
 
   // Adds a change of the inodes `touched`, whose cached attributes must already include it. Returns its position.
   uint64_t add(MetaOp op, FileTime at, const std::vector<InodeId>& touched, RequestId request = 0);
   // Adds a commit of written data, and waits for its result. The reply has the file's attributes as this mount then
   // knows them. `urgent`: a program or another mount waits for it. kIo at the deadline: the commit may still be
   // applied.
-  Task<Result<MutationReply>> commit(CommitOp op, bool urgent, TimePoint deadline);
+  Task<Result<MutationReply>> commit(CommitOp op, bool urgent, Deadline deadline);
 
   // Wait until everything up to a position, or up to the last change of an inode (0: everything), is on the masters'
   // disks. kIo at the deadline; kSessionEnded if it was lost with the session.
-  Task<Result<void>> wait_for(uint64_t place, TimePoint deadline);
-  Task<Result<void>> wait_told(InodeId inode, TimePoint deadline) override;
+  Task<Result<void>> wait_for(uint64_t place, Deadline deadline);
+  Task<Result<void>> wait_told(InodeId inode, Deadline deadline) override;
   bool untold(InodeId inode) const override;
   bool empty() const { return entries_.empty(); }
   size_t size() const { return entries_.size(); }

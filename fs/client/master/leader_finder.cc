@@ -91,7 +91,7 @@ Task<Result<LeaderFinder::Master*>> LeaderFinder::wait_leader(TimePoint deadline
   while (!leader_ && !tasks_.stop_requested()) {
     std::optional<Error> refusal = refused_by_all();
     if (refusal) co_return *refusal;
-    deadline = shortened(deadline);
+    deadline = std::min(deadline, wait_limit());
     const NamedWait wait(world_.executor().causes(), world_.clock());
     Result<void> waited = co_await changed_.wait_until(world_.clock(), extended(deadline));
     wait.end(WaitKind::kLeader);
@@ -116,8 +116,8 @@ void LeaderFinder::limit_waits(std::optional<Duration> wait_max) {
   changed_.notify_all();
 }
 
-TimePoint LeaderFinder::shortened(TimePoint deadline) const {
-  return wait_max_ ? std::min(deadline, world_.clock().now() + *wait_max_) : deadline;
+TimePoint LeaderFinder::wait_limit() const {
+  return wait_max_ ? world_.clock().now() + *wait_max_ : kNever;
 }
 
 std::optional<Error> LeaderFinder::refused_by_all() const {

@@ -78,8 +78,8 @@ class LeaderFinder {
 
   // Limits each wait for a leader, including those under way. No value: only their deadlines count.
   void limit_waits(std::optional<Duration> wait_max);
-  // `deadline`, or the end of that limit for a wait that begins now.
-  TimePoint shortened(TimePoint deadline) const;
+  // The end of that limit for a wait that begins now; kNever: there is none.
+  TimePoint wait_limit() const;
 
   // For how long this client has asked in vain whether a master leads; zero if the leader answers.
   Duration silence() const { return silent_since_ ? world_.clock().now() - *silent_since_ : Duration::zero(); }

@@ -91,7 +91,7 @@ class LeaseKeeper {
   bool awaits_handover(InodeId inode) const { return inode ? handovers_.contains(inode) : !handovers_.empty(); }
 
   // Waits until a recall or a lease of any inode has changed. kTimeout at the deadline.
-  Task<Result<void>> wait_news(TimePoint deadline) { return news_.wait_until(master_.patience(), deadline); }
+  Task<Result<void>> wait_news(Deadline deadline) { return master_.patience().wait(news_, deadline); }
   void tell_news() { news_.notify_all(); }
   // For the handler of a recall that takes the lease away: its answer will include these chunks.
   void released(Inode& inode, std::vector<ReleasedChunk> chunks);

@@ -186,10 +186,10 @@ Duration MasterLink::valid_left() const {
   return std::max(valid_until_ - world_.clock().now(), Duration::zero());
 }
 
-Task<Result<void>> MasterLink::wait_valid(TimePoint deadline) {
+Task<Result<void>> MasterLink::wait_valid(Deadline deadline) {
   while (suspended() && !tasks_.stop_requested()) {
     if (shut_out_) co_return *shut_out_;
-    deadline = masters_.shortened(deadline);
+    deadline = deadline.at_most(masters_.wait_limit());
     if (patience_.is_over(deadline)) co_return Error(ErrorCode::kIo, "the masters did not renew the session in time");
     std::optional<Error> refusal = masters_.refused_by_all();
     if (refusal) co_return Error(ErrorCode::kIo, refusal->message());
@@ -197,7 +197,7 @@ Task<Result<void>> MasterLink::wait_valid(TimePoint deadline) {
       wanted_valid_ = true;
       renew_soon();
     }
-    (void)co_await valid_.wait_until(patience_, deadline);
+    (void)co_await patience_.wait(valid_, deadline);
   }
   co_return tasks_.stop_requested() ? Result<void>(ErrorCode::kCancelled) : Result<void>();
 }
@@ -212,13 +212,13 @@ bool MasterLink::masters_are_away() const {
 }
 
 // A leader that is found gets a renewal immediately.
-Task<void> MasterLink::wait_while_cut_off(TimePoint deadline) {
+Task<void> MasterLink::wait_while_cut_off(Deadline deadline) {
   while (is_cut_off() && !patience_.is_over(deadline))
-    (void)co_await valid_.wait_until(patience_, deadline);
+    (void)co_await patience_.wait(valid_, deadline);
 }
 
 Task<Result<MutationReply>> MasterLink::mutate(MetaOp op, RequestId request, SessionId only_in) {
-  const TimePoint deadline = request_deadline(request);
+  const Deadline deadline = request_deadline(request);
   for (QuotaRetry retry;;) {
     // If this machine was asleep, the masters may have ended the session. Find out before sending the change: if an
     // attempt gets no answer, it would remain unknown whether the change was made. If the session does not become
@@ -238,11 +238,11 @@ Task<Result<MutationReply>> MasterLink::mutate_in(SessionId session, MetaOp op) 
   return mutate_until(std::move(op), request_deadline(), {.only_in = session});
 }
 
-Task<Result<void>> MasterLink::wait_replaced(TimePoint deadline) {
+Task<Result<void>> MasterLink::wait_replaced(Deadline deadline) {
   while (replacing_ && !tasks_.stop_requested()) {
     if (shut_out_) co_return *shut_out_;
-    deadline = masters_.shortened(deadline);
-    Result<void> waited = co_await replaced_.wait_until(patience_, deadline);
+    deadline = deadline.at_most(masters_.wait_limit());
+    Result<void> waited = co_await patience_.wait(replaced_, deadline);
     if (!waited) co_return Error(ErrorCode::kUnavailable, "the masters did not open a session in time");
   }
   co_return Result<void>();
@@ -279,7 +279,7 @@ void MasterLink::number(MutateRequest& request, const ChangeTag& tag, SentChange
   memory().put(sent.record, sent.kept);
 }
 
-Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadline, ChangeTag tag) {
+Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, Deadline deadline, ChangeTag tag) {
   const SessionId before = session_;
   Origin origin = origin_of(op, tag.request);
   // An inherited change precedes the rest of the journal, which is not being sent yet.
@@ -295,7 +295,7 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
   MutateRequest request{.session = session_, .now = now(), .op = std::move(op), .origin = std::move(origin)};
   SentChange sent;
   number(request, tag, sent);
-  deadline = Patience::for_request(deadline, 0);  // later calls depend on the outcome
+  deadline = deadline.for_request(0);  // later calls depend on the outcome
   Result<MutationReply> result(ErrorCode::kIo);
   bool unknown = false;  // an attempt without an answer may have made the change
   std::string obstacle;  // why the masters have put it off
@@ -347,7 +347,7 @@ bool MasterLink::outwaits_read(InodeId file, TimePoint refused_at) const {
   return patience_.is_hard() && !closing_ && oldest_read_ && oldest_read_(file) <= refused_at;
 }
 
-Task<bool> MasterLink::may_retry(Error error, TimePoint deadline, SessionId used) {
+Task<bool> MasterLink::may_retry(Error error, Deadline deadline, SessionId used) {
   if (tasks_.stop_requested() || closing_) co_return false;
   if (error.code == ErrorCode::kSessionEnded) {
     if (used == session_ && !replacing_) {
@@ -358,7 +358,7 @@ Task<bool> MasterLink::may_retry(Error error, TimePoint deadline, SessionId used
     if (!replaced) co_return false;
   } else if (!is_masters_trouble(error.code)) {
     co_return false;
-  } else if (Patience::is_patient(deadline) || masters_are_away()) {  // not for a poll that had nothing to report
+  } else if (deadline.is_patient() || masters_are_away()) {  // not for a poll that had nothing to report
     patience_.note_outage("masters", error);
   }
   co_return !patience_.is_over(deadline);

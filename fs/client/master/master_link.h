@@ -48,7 +48,7 @@ class OwnChanges {
   // Whether there are changes of this inode (0: of any).
   virtual bool untold(InodeId inode) const = 0;
   // Waits until they have been reported. kSessionEnded: they were lost.
-  virtual Task<Result<void>> wait_told(InodeId inode, TimePoint deadline) = 0;
+  virtual Task<Result<void>> wait_told(InodeId inode, Deadline deadline) = 0;
 };
 
 // The inode that a request is about; 0: several. No value: none.
@@ -110,12 +110,12 @@ class MasterLink final : public ChunkMaster {
   Patience& patience() override { return patience_; }
   const Patience& patience() const { return patience_; }
   // For an operation that begins now. See Patience::deadline().
-  TimePoint request_deadline(RequestId request = 0) const { return patience_.deadline(request); }
+  Deadline request_deadline(RequestId request = 0) const { return patience_.deadline(request); }
   // See FileSystem for these.
   void soften();
   bool masters_are_away() const;
   bool is_cut_off() const { return masters_are_away() && suspended(); }
-  Task<void> wait_while_cut_off(TimePoint deadline);
+  Task<void> wait_while_cut_off(Deadline deadline);
 
   // ---- the session of the mount's previous process
   // Everything in it is committed before a request is sent.
@@ -137,7 +137,7 @@ class MasterLink final : public ChunkMaster {
   }
   // `only`: if set, the request is sent only in this session; kIo if it was replaced.
   template <class Request>
-  Task<Result<typename Method<Request>::Reply>> ask_until(Request request, TimePoint deadline, SessionId only = {});
+  Task<Result<typename Method<Request>::Reply>> ask_until(Request request, Deadline deadline, SessionId only = {});
 
   // Makes one attempt at a request about the current session, which means nothing in another one. Also fails with
   // kSessionEnded if it was answered, but the session has been replaced meanwhile. `patiently`: the master keeps the
@@ -152,7 +152,7 @@ class MasterLink final : public ChunkMaster {
   Task<Result<MutationReply>> mutate(MetaOp op, RequestId request = 0, SessionId only_in = {});
   // Makes a change in the current session. kSessionEnded: the session has ended, and the change was not made. After
   // other errors, see outcome_unknown().
-  Task<Result<MutationReply>> mutate_until(MetaOp op, TimePoint deadline, ChangeTag tag = {});
+  Task<Result<MutationReply>> mutate_until(MetaOp op, Deadline deadline, ChangeTag tag = {});
   // Makes a change that is only valid in `session`. kIo if that was replaced.
   Task<Result<MutationReply>> mutate_in(SessionId session, MetaOp op);
 
@@ -171,7 +171,7 @@ class MasterLink final : public ChunkMaster {
   Duration valid_left() const;
   // Waits until the session is valid, and renews it if necessary. kIo at the deadline, or if every master refuses this
   // client.
-  Task<Result<void>> wait_valid(TimePoint deadline);
+  Task<Result<void>> wait_valid(Deadline deadline);
   // `callback` runs after a suspension, when a renewal has succeeded. It must fetch all recalls that were missed.
   // False: it could not, and the session stays suspended.
   void before_resuming(std::function<Task<bool>()> callback) { before_resuming_ = std::move(callback); }
@@ -249,11 +249,11 @@ class MasterLink final : public ChunkMaster {
   Task<void> replace_session();
   // Waits while a session that has ended is being replaced. kUnavailable at the deadline; other errors: see
   // `shut_out_`.
-  Task<Result<void>> wait_replaced(TimePoint deadline);
+  Task<Result<void>> wait_replaced(Deadline deadline);
   // Whether to send a truncation again that the masters have refused since `refused_at`, because it blocks a recall.
   bool outwaits_read(InodeId file, TimePoint refused_at) const;
   // Call after a failed attempt. False: give up.
-  Task<bool> may_retry(Error error, TimePoint deadline, SessionId used);
+  Task<bool> may_retry(Error error, Deadline deadline, SessionId used);
   template <class Reply>
   void saw_changes(const Reply& reply);
 
@@ -316,7 +316,7 @@ void MasterLink::saw_changes(const Reply& reply) {
 }
 
 template <class Request>
-Task<Result<typename Method<Request>::Reply>> MasterLink::ask_until(Request request, TimePoint deadline,
+Task<Result<typename Method<Request>::Reply>> MasterLink::ask_until(Request request, Deadline deadline,
                                                                     SessionId only) {
   std::optional<InodeId> about = inode_asked_about(request);
   if (about && own_changes_ && own_changes_->untold(*about)) {

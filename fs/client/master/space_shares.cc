@@ -58,8 +58,8 @@ std::optional<SpaceShares::Taken> SpaceShares::try_take(Goal goal, uint8_t min_c
   return Taken(*this, bytes);
 }
 
-Task<Result<SpaceShares::Taken>> SpaceShares::ask(SpaceNeed need, bool is_exact, TimePoint deadline) {
-  const Result<Semaphore::Permit> turn = co_await asking_.acquire_until(1, master_.patience(), deadline);
+Task<Result<SpaceShares::Taken>> SpaceShares::ask(SpaceNeed need, bool is_exact, Deadline deadline) {
+  const Result<Semaphore::Permit> turn = co_await master_.patience().acquire(asking_, 1, deadline);
   if (!turn) co_return Error(ErrorCode::kIo, "the masters did not promise free space in time");
   if (is_exact || !are_promised()) {
     if (std::optional<Taken> taken = try_take(need.goal, need.min_copies, need.bytes)) co_return std::move(*taken);

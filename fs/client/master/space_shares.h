@@ -42,7 +42,7 @@ class SpaceShares {
   std::optional<Taken> try_take(Goal goal, uint8_t min_copies, uint64_t bytes);
   // Asks the leader. The errors are those of AskSpaceRequest and MasterLink. `is_exact`: `need.bytes` is all that the
   // call can take, so a share that has arrived meanwhile may cover it.
-  Task<Result<Taken>> ask(SpaceNeed need, bool is_exact, TimePoint deadline);
+  Task<Result<Taken>> ask(SpaceNeed need, bool is_exact, Deadline deadline);
   // False while the leader runs 0.7.0. Then every call gets its space, but nothing is promised.
   bool are_promised() const { return old_term_ != master_.term(); }
   // Call it twice per second. Reports to the leader, and returns unused shares.

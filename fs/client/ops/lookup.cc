@@ -28,7 +28,7 @@ std::optional<InodeId> known_name(Client& client, InodeId parent, const std::str
 
 // The change of a killed program may still wait at the masters. Its next run must not use the name before that.
 Task<Result<void>> wait_for_abandoned_change(Client& client, InodeId parent, std::string name) {
-  const TimePoint deadline = client.master.request_deadline();
+  const Deadline deadline = client.master.request_deadline();
   Result<void> slept;
   while (slept && client.master.any_abandoned() && client.names.changing(parent, name)) {
     if (client.master.patience().is_over(deadline))

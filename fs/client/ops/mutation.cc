@@ -64,7 +64,7 @@ void take_name(Client& client, const NameChange& change, const MutationReply& re
 
 // Makes the change without asking the masters. No value: they must be asked.
 Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& op, RequestId request) {
-  TimePoint deadline = client.for_writers.deadline(request);
+  Deadline deadline = client.for_writers.deadline(request);
   if (!client.journal.usable()) co_return std::nullopt;
   Result<void> room = co_await client.journal.wait_for_room(deadline);
   if (!room) co_return room.error();
@@ -140,7 +140,7 @@ bool needs_size_for_owner(Client& client, const MetaOp& op) {
 // A removal that began in `session` must not go on if earlier changes were lost with it. They may include the copy that
 // was to replace the file, as with `mv` and `gzip`.
 Task<Result<void>> check_earlier_changes(Client& client, SessionId session) {
-  const TimePoint deadline = client.master.request_deadline();
+  const Deadline deadline = client.master.request_deadline();
   Result<void> waited = co_await client.master.wait_valid(deadline);
   if (waited) waited = co_await client.journal.wait_told({}, deadline);
   if (follows_loss(client, {.session = session})) co_return session_ended(ErrorCode::kIo);

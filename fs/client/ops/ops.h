@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "fs/client/data/deadline.h"
 #include "fs/client/file_system.h"
 
 namespace cairn {
@@ -88,7 +89,7 @@ Task<Result<uint64_t>> copy_range(Client& client, HandleId from, uint64_t from_o
 Task<Result<void>> flush(Client& client, HandleId handle, RequestId request = 0);
 Task<Result<void>> fsync(Client& client, HandleId handle, bool data_only, RequestId request = 0);
 Task<Result<void>> fsync_directory(Client& client, InodeId directory, RequestId request = 0);
-Task<Result<void>> sync_all(Client& client, TimePoint deadline);
+Task<Result<void>> sync_all(Client& client, Deadline deadline);
 Task<void> write_mappings(Client& client);
 Task<Result<void>> sync_mount(Client& client, TimePoint deadline);
 Task<Result<void>> report_losses(Client& client);

@@ -3,7 +3,6 @@
 #include <string>
 #include <utility>
 
-#include "common/runtime/scoped_timer.h"
 #include "fs/client/client.h"
 
 namespace cairn::ops {
@@ -53,7 +52,7 @@ Task<bool> is_outside(Client& client, const Inode& file, const std::vector<Inode
 }
 
 // Skips the files that are outside one of `trees`. Continues after an error.
-Task<Result<void>> sync_files(Client& client, std::vector<InodeId> trees, TimePoint deadline) {
+Task<Result<void>> sync_files(Client& client, std::vector<InodeId> trees, Deadline deadline) {
   const std::vector<FileSystem::Unsynced> dirty = client.files.unsynced();
   Result<void> result;
   for (const FileSystem::Unsynced& file : dirty) {
@@ -103,17 +102,17 @@ Task<Result<void>> report_losses_in(Client& client, std::vector<InodeId> trees) 
 }
 
 // `done` is shared with the caller, which may stop waiting.
-Task<void> sync_with_mappings(Client& client, std::vector<InodeId> trees, TimePoint deadline,
+Task<void> sync_with_mappings(Client& client, std::vector<InodeId> trees, Deadline deadline,
                               std::shared_ptr<Promise<void>> done) {
   co_await write_mappings_in(client, trees);
   Result<void> synced = co_await sync_files(client, std::move(trees), deadline);
   done->set(std::move(synced));
 }
 
-Task<Result<void>> sync_completely(Client& client, std::vector<InodeId> trees, TimePoint deadline) {
+Task<Result<void>> sync_completely(Client& client, std::vector<InodeId> trees, Deadline deadline) {
   const auto synced = std::make_shared<Promise<void>>(client.world.executor());
   // On a hard mount, the sync of a file outlasts the deadline. Ending it would give errors to the file's programs.
-  const ScopedTimer timer(client.master.patience(), client.is_hard() ? deadline : kNever, [synced] {
+  const Patience::Timer timer(client.master.patience(), client.is_hard() ? deadline : kNever, [synced] {
     synced->set(Error(ErrorCode::kIo, "the servers did not answer in time; the mount keeps the data"));
   });
   if (client.is_hard()) {
@@ -122,7 +121,7 @@ Task<Result<void>> sync_completely(Client& client, std::vector<InodeId> trees, T
     co_await sync_with_mappings(client, trees, deadline, synced);
   }
   Result<void> done = co_await synced->future();
-  if (done) co_await client.closes.report(std::min(deadline, client.master.request_deadline()));
+  if (done) co_await client.closes.report(deadline.at_most(client.master.request_deadline()));
   if (done) done = co_await report_losses_in(client, std::move(trees));
   co_return done;
 }
@@ -174,9 +173,9 @@ Task<Result<void>> fsync_directory(Client& client, InodeId directory, RequestId 
   co_return synced;
 }
 
-Task<Result<void>> sync_all(Client& client, TimePoint deadline) {
+Task<Result<void>> sync_all(Client& client, Deadline deadline) {
   Result<void> result = co_await sync_files(client, {}, deadline);
-  if (result) co_await client.access_times.tell(std::min(deadline, client.world.clock().now() + kAccessTimePeriod));
+  if (result) co_await client.access_times.tell(deadline.at_most(client.world.clock().now() + kAccessTimePeriod));
   co_return result;
 }
 
@@ -196,7 +195,7 @@ Task<Result<void>> report_losses(Client& client) {
 
 // A mount does not know the paths of its files, but it knows which quotas they count for.
 Task<Result<void>> sync_tree(Client& client, InodeId directory) {
-  const TimePoint deadline = client.for_writers.deadline();
+  const Deadline deadline = client.for_writers.deadline();
   Result<void> done = co_await client.journal.wait_told({}, deadline);
   if (!done) co_return done;
   Result<TermsReply> terms = TermsReply();

@@ -228,7 +228,7 @@ Task<Result<void>> ChunkFinder::ask_in_rounds(uint64_t index, uint32_t offset, c
 
 // A file may consist almost entirely of holes. But most have a chunk at each index, and an answer costs the master
 // something for every chunk in it. So the requested range grows only while nothing is found.
-Task<Result<uint64_t>> ChunkFinder::next_chunk(uint64_t index, uint64_t last, TimePoint deadline) {
+Task<Result<uint64_t>> ChunkFinder::next_chunk(uint64_t index, uint64_t last, Deadline deadline) {
   const FileWriter* writer = inode_.writer();
   // A chunk that is open here may be unknown to the masters.
   uint64_t ours = std::min(last + 1, writer ? writer->next_chunk(index).value_or(UINT64_MAX) : UINT64_MAX);

@@ -57,7 +57,7 @@ class ChunkFinder {
   Task<Result<void>> ask_replicas(uint64_t index, uint32_t offset, Ask ask, RequestId request = 0,
                                   OwnWrites own = OwnWrites::kAll);
   // The first index from `index` to `last` that has a chunk; `last` + 1: none.
-  Task<Result<uint64_t>> next_chunk(uint64_t index, uint64_t last, TimePoint deadline);
+  Task<Result<uint64_t>> next_chunk(uint64_t index, uint64_t last, Deadline deadline);
   // Fills the cache with the places of the first chunks. Ignores errors: a read asks again.
   Task<void> prefetch();
   // Chunks have moved or changed: drops the cached layout.

@@ -45,7 +45,7 @@ Task<Result<uint64_t>> search_data(ReaderShared& shared, ChunkFinder& chunks, ui
     // Out of time: reporting the rest as data is correct, if not useful.
     if (clock.now() >= until) co_return data ? offset : end;
     uint64_t index = offset / kChunkSizeBytes;
-    const TimePoint deadline =
+    const Deadline deadline =
         shared.master.patience().is_hard() ? shared.master.request_deadline() : clock.now() + kSearchTime;
     Result<uint64_t> there = co_await chunks.next_chunk(index, last, deadline);
     if (!there) co_return there.error();

@@ -8,23 +8,23 @@
 
 #include "common/runtime/sync.h"
 #include "common/runtime/world.h"
+#include "fs/client/data/patience.h"
 
 namespace cairn {
 
 class ChangeGate {
  public:
-  // `clock` must know the deadlines of the waits (Patience).
-  ChangeGate(World& world, Clock& clock)
-      : clock_(clock), causes_(world.executor().causes()), changed_(world.executor()) {}
+  ChangeGate(World& world, Patience& patience)
+      : clock_(world.clock()), patience_(patience), causes_(world.executor().causes()), changed_(world.executor()) {}
 
   // ---- for changes
   // `urgent`: a recall waits for it. Such changes pass until the gate is sealed.
   bool is_open(bool urgent = false) const { return urgent ? sealed_ == 0 : closed_ == 0; }
   // kIo at the deadline.
-  Task<Result<void>> wait_open(TimePoint deadline, bool urgent = false) {
+  Task<Result<void>> wait_open(Deadline deadline, bool urgent = false) {
     while (!is_open(urgent)) {
       const NamedWait wait(causes_, clock_);
-      Result<void> waited = co_await changed_.wait_until(clock_, deadline);
+      Result<void> waited = co_await patience_.wait(changed_, deadline);
       wait.end(WaitKind::kFreeze);
       if (!waited) co_return Error(ErrorCode::kIo, "the masters did not thaw this mount in time");
     }
@@ -66,16 +66,17 @@ class ChangeGate {
     bool seals_ = false;
   };
   bool is_empty() const { return inside_ == 0; }
-  Task<Result<void>> wait_empty(TimePoint deadline) {
+  Task<Result<void>> wait_empty(Deadline deadline) {
     while (!is_empty()) {
-      Result<void> waited = co_await changed_.wait_until(clock_, deadline);
+      Result<void> waited = co_await patience_.wait(changed_, deadline);
       if (!waited) co_return Error(ErrorCode::kTimeout, "a write does not end");
     }
     co_return Result<void>();
   }
 
  private:
-  Clock& clock_;
+  const Clock& clock_;
+  Patience& patience_;
   Causes& causes_;
   uint32_t inside_ = 0, closed_ = 0, sealed_ = 0;
   Condition changed_;

@@ -102,7 +102,7 @@ struct Charges::Growth {
   std::optional<Charge> lacks;
 };
 
-Task<Result<std::optional<Charge>>> Charges::prepare_local_change(const MetaOp& op, TimePoint deadline) {
+Task<Result<std::optional<Charge>>> Charges::prepare_local_change(const MetaOp& op, Deadline deadline) {
   const bool may_wait = !pauses_commits(op);
   for (bool is_provided = false;;) {
     if (!may_wait && !gate_.is_open()) co_return std::optional<Charge>();
@@ -130,7 +130,7 @@ Task<Result<std::optional<Charge>>> Charges::prepare_local_change(const MetaOp& 
 
 Task<Result<uint64_t>> Charges::change_content(Inode& inode, std::function<uint64_t(uint64_t)> end,
                                                const FileSystem::StillWanted& wanted, ContentChange change) {
-  const TimePoint deadline = master_.request_deadline();
+  const Deadline deadline = master_.request_deadline();
   Growth growth;
   const FileSystem::StillWanted paid = [&] {
     return (!wanted || wanted()) && (!escrow_.any_limits() || growth.take(*this, inode, end));

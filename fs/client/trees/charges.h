@@ -34,7 +34,7 @@ class Charges {
 
   // Waits until the gate is open and the escrow covers the operation. Returns what to take if it is then made without
   // asking. No value: the masters must decide, because the operation moves a file to other trees, or cannot wait.
-  Task<Result<std::optional<Escrow::Charge>>> prepare_local_change(const MetaOp& op, TimePoint deadline);
+  Task<Result<std::optional<Escrow::Charge>>> prepare_local_change(const MetaOp& op, Deadline deadline);
 
   // Makes a change of a file's content inside the gate. `change` calls its argument when it has the exclusive lease and
   // the Sender's lock, and returns kInterrupted without an effect if that returns false; it is then called again with

@@ -55,7 +55,7 @@ void Escrow::remember(InodeId inode, Terms terms) {
   terms_.insert_or_assign(inode, std::move(terms));
 }
 
-Task<Result<void>> Escrow::ask_terms(InodeId inode, TimePoint deadline) {
+Task<Result<void>> Escrow::ask_terms(InodeId inode, Deadline deadline) {
   const uint64_t drops = drops_;
   Terms terms{.reply = {}, .tenure = leases_.tenure(inode), .asked = world_.clock().now()};
   Result<TermsReply> reply = co_await master_.ask_until(TermsRequest{.session = {}, .inode = inode}, deadline);
@@ -70,7 +70,7 @@ void Escrow::inherit(InodeId directory, InodeId made) {
   if (known != terms_.end()) remember(made, {known->second.reply, leases_.tenure(made), known->second.asked});
 }
 
-Task<Escrow::HasTrash> Escrow::has_trash(InodeId directory, TimePoint deadline) {
+Task<Escrow::HasTrash> Escrow::has_trash(InodeId directory, Deadline deadline) {
   if (!rules_.trash) co_return HasTrash::kNo;
   auto known = terms_.find(directory);
   if (known != terms_.end() && known->second.asked + kTrashKnown >= world_.clock().now())
@@ -113,7 +113,7 @@ void Escrow::take(const Charge& charge) {
 
 // Inside the gate, so that no grant is under way when the escrow is returned. Otherwise two mounts could also make each
 // other return one account's escrow while they ask for the next, without end.
-Task<Result<ChangeGate::Inside>> Escrow::ask_for_all(Charge charge, TimePoint deadline) {
+Task<Result<ChangeGate::Inside>> Escrow::ask_for_all(Charge charge, Deadline deadline) {
   Result<void> done = co_await gate_.wait_open(deadline);
   if (!done) co_return done.error();
   const ChangeGate::Inside inside(gate_);
@@ -124,7 +124,7 @@ Task<Result<ChangeGate::Inside>> Escrow::ask_for_all(Charge charge, TimePoint de
   co_return inside;
 }
 
-Task<Result<void>> Escrow::ask_for(AccountId account, Amount amount, TimePoint deadline) {
+Task<Result<void>> Escrow::ask_for(AccountId account, Amount amount, Deadline deadline) {
   const EscrowOp op{.account = account, .amount = lacking(account, amount)};
   if (op.amount == Amount{}) co_return Result<void>();
   const uint64_t drops = drops_;
@@ -137,7 +137,7 @@ Task<Result<void>> Escrow::ask_for(AccountId account, Amount amount, TimePoint d
   co_return Result<void>();
 }
 
-Task<Result<ChangeGate::Inside>> Escrow::provide(Charge charge, TimePoint deadline) {
+Task<Result<ChangeGate::Inside>> Escrow::provide(Charge charge, Deadline deadline) {
   Clock& clock = world_.clock();
   if (master_.patience().is_over(deadline))
     co_return Error(ErrorCode::kIo, "the masters did not grant a part of the quota in time");
@@ -153,7 +153,7 @@ Task<Result<ChangeGate::Inside>> Escrow::provide(Charge charge, TimePoint deadli
   }
 }
 
-Task<void> Escrow::give_back(TimePoint deadline) {
+Task<void> Escrow::give_back(Deadline deadline) {
   left_.clear();
   (void)co_await master_.mutate_until(EscrowOp{.account = {}, .give_back = true},
                                       deadline);  // or it is reclaimed again

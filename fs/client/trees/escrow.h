@@ -35,13 +35,13 @@ class Escrow {
   const std::vector<InodeId>* trees_of(const Attributes& inode, bool fresh = false) const;
   // TermsReply::reserved_to. No value: call ask_terms() first. `file`: without uncommitted changes.
   std::optional<uint64_t> reserved_to(const Attributes& file, bool fresh = false) const;
-  Task<Result<void>> ask_terms(InodeId inode, TimePoint deadline);
+  Task<Result<void>> ask_terms(InodeId inode, Deadline deadline);
   // For an inode that this mount has just created without asking.
   void inherit(InodeId directory, InodeId made);
   void forget_terms(InodeId inode) { terms_.erase(inode); }
   // kProbablyNot: an earlier answer was no, but the directory may have been moved since. kYes also if it is unknown.
   enum class HasTrash : uint8_t { kNo, kProbablyNot, kYes };
-  Task<HasTrash> has_trash(InodeId directory, TimePoint deadline);
+  Task<HasTrash> has_trash(InodeId directory, Deadline deadline);
 
   // ---- escrow
   struct Charge {
@@ -55,9 +55,9 @@ class Escrow {
   void take(const Charge& charge);  // it must be covered
   // Gets more escrow where it is too little. It is not returned to the masters while the result exists, but other calls
   // may take it first. kQuota if a limit is reached. The caller must not be inside the gate.
-  Task<Result<ChangeGate::Inside>> provide(Charge charge, TimePoint deadline);
+  Task<Result<ChangeGate::Inside>> provide(Charge charge, Deadline deadline);
   // Returns all of it. The gate must be closed, and the masters must know everything that has used escrow.
-  Task<void> give_back(TimePoint deadline);
+  Task<void> give_back(Deadline deadline);
 
  private:
   struct Terms {
@@ -67,8 +67,8 @@ class Escrow {
   };
   const TermsReply* terms_of(const Attributes& inode, bool fresh) const;
   Amount lacking(AccountId account, Amount amount) const;
-  Task<Result<ChangeGate::Inside>> ask_for_all(Charge charge, TimePoint deadline);
-  Task<Result<void>> ask_for(AccountId account, Amount amount, TimePoint deadline);
+  Task<Result<ChangeGate::Inside>> ask_for_all(Charge charge, Deadline deadline);
+  Task<Result<void>> ask_for(AccountId account, Amount amount, Deadline deadline);
   void remember(InodeId inode, Terms terms);
 
   World& world_;

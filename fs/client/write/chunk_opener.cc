@@ -7,7 +7,7 @@
 
 namespace cairn {
 
-Task<Result<std::shared_ptr<ChunkWriter>>> ChunkOpener::open(uint64_t index, TimePoint until, bool make) {
+Task<Result<std::shared_ptr<ChunkWriter>>> ChunkOpener::open(uint64_t index, Deadline until, bool make) {
   // A writer that broke has lost data, perhaps without a caller that waited for it. Report this before anything else is
   // written. Otherwise the next fsync would succeed without the data.
   std::optional<Error> broken = chunks_.broken();
@@ -30,7 +30,7 @@ Task<Result<std::shared_ptr<ChunkWriter>>> ChunkOpener::open(uint64_t index, Tim
 }
 
 // Where one chunk is missing, more may be. So the next request covers many indexes.
-Task<Result<bool>> ChunkOpener::may_be_there(uint64_t index, TimePoint until) {
+Task<Result<bool>> ChunkOpener::may_be_there(uint64_t index, Deadline until) {
   if (index * kChunkSizeBytes >= inode_.attributes.size) co_return false;
   holes_.under(shared_.leases.tenure(inode_));
   if (holes_.contains(index)) co_return false;
@@ -44,7 +44,7 @@ ChunkWriter::Owner ChunkOpener::owner_of(uint64_t index) const {
   return {.inode = inode_.id(), .index = index, .is_changing = [&inode = inode_] { return inode.changing > 0; }};
 }
 
-Task<Result<WrittenChunk>> ChunkOpener::open_committed(uint64_t index, TimePoint deadline, SessionId session) {
+Task<Result<WrittenChunk>> ChunkOpener::open_committed(uint64_t index, Deadline deadline, SessionId session) {
   OpenChunkRequest request;
   request.inode = inode_.id();
   request.index = index;
@@ -69,13 +69,13 @@ Task<Result<WrittenChunk>> ChunkOpener::open_committed(uint64_t index, TimePoint
   co_return opened;
 }
 
-Task<Result<WrittenChunk>> ChunkOpener::make_new(uint64_t index, TimePoint deadline) {
+Task<Result<WrittenChunk>> ChunkOpener::make_new(uint64_t index, Deadline deadline) {
   const Attributes& file = inode_.attributes;
   Result<ChunkGrant> grant = co_await shared_.grants.take(file.goal, file.min_copies, deadline);
   if (!grant) co_return grant.error();
   GrantPool& grants = shared_.grants;
   ChunkWriter::Spares spares;
-  spares.take = [&grants, goal = file.goal, min_copies = file.min_copies](TimePoint failed_taken_at, TimePoint until) {
+  spares.take = [&grants, goal = file.goal, min_copies = file.min_copies](TimePoint failed_taken_at, Deadline until) {
     return grants.take_after_failure(failed_taken_at, goal, min_copies, until);
   };
   spares.give_back = [&grants](ChunkId chunk) { grants.give_back({chunk}); };
@@ -85,7 +85,7 @@ Task<Result<WrittenChunk>> ChunkOpener::make_new(uint64_t index, TimePoint deadl
   co_return made;
 }
 
-Task<Result<uint64_t>> ChunkOpener::next_committed(uint64_t index, uint64_t last, TimePoint until) {
+Task<Result<uint64_t>> ChunkOpener::next_committed(uint64_t index, uint64_t last, Deadline until) {
   const LeaseKeeper& leases = shared_.leases;
   for (;;) {
     uint64_t tenure = leases.tenure(inode_);

@@ -25,20 +25,20 @@ class ChunkOpener {
 
   // The writer of the chunk at `index`. If the file has none there: a new chunk, or null without `make`.
   // Fails while any chunk of the file is broken and has lost data, until Sender::failed() has reported the loss.
-  Task<Result<std::shared_ptr<ChunkWriter>>> open(uint64_t index, TimePoint until, bool make = true);
+  Task<Result<std::shared_ptr<ChunkWriter>>> open(uint64_t index, Deadline until, bool make = true);
   // The first index from `index` to `last` for which the masters have a chunk; `last` + 1: none. Asks them for the
   // layout, unless the whole range is a known hole.
-  Task<Result<uint64_t>> next_committed(uint64_t index, uint64_t last, TimePoint until);
+  Task<Result<uint64_t>> next_committed(uint64_t index, uint64_t last, Deadline until);
   // The masters have replaced some of the file's chunks.
   void forget_holes() { holes_.clear(); }
 
  private:
   ChunkWriter::Owner owner_of(uint64_t index) const;
   // Whether the masters may have a chunk at `index`. Asks them only if their last answer had no chunk.
-  Task<Result<bool>> may_be_there(uint64_t index, TimePoint until);
+  Task<Result<bool>> may_be_there(uint64_t index, Deadline until);
   // Opens a chunk that the masters have. Its writer is null if there is none.
-  Task<Result<WrittenChunk>> open_committed(uint64_t index, TimePoint deadline, SessionId session);
-  Task<Result<WrittenChunk>> make_new(uint64_t index, TimePoint deadline);
+  Task<Result<WrittenChunk>> open_committed(uint64_t index, Deadline deadline, SessionId session);
+  Task<Result<WrittenChunk>> make_new(uint64_t index, Deadline deadline);
 
   WriterShared& shared_;
   const Inode& inode_;

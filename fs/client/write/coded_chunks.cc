@@ -38,7 +38,7 @@ Task<Result<void>> CodedChunks::decode_chunk(uint64_t index, TimePoint began, Re
   const DecodeChunkRequest request{.inode = inode_.id(), .index = index};
   ServersWait wait(shared_, inode_.id(), index, began, shared_.deadline(call));
   for (;;) {
-    const TimePoint deadline = wait.count_from(std::max(began, advanced_at_));
+    const Deadline deadline = wait.count_from(std::max(began, advanced_at_));
     const Result<DecodeChunkReply> reply = co_await shared_.master.ask_until(request, deadline);
     if (reply) advanced_at_ = shared_.world.clock().now();
     if (reply && !reply->under_way) co_return Result<void>();

@@ -82,11 +82,10 @@ bool Committer::stays_ahead(Kind kind) const {
 }
 
 Task<Result<void>> Committer::sync(Kind kind, RequestId request) {
-  TimePoint until = shared_.deadline();
+  Deadline until = shared_.deadline();
   if (syncing_ && kind != Kind::kBackground) shared_.journal.hurry();
   // The previous sync may be waiting for servers.
-  Result<Semaphore::Permit> lock =
-      co_await mutex_.acquire_until(1, shared_.patience, Patience::for_request(until, request));
+  Result<Semaphore::Permit> lock = co_await shared_.patience.acquire(mutex_, 1, until.for_request(request));
   if (!lock) co_return Error(ErrorCode::kIo, "an earlier sync of the file did not finish in time");
   if (!pending_.uncommitted() && !seals(kind)) {
     co_await chunks_.stop_retired();
@@ -120,7 +119,7 @@ Task<Result<void>> Committer::sync(Kind kind, RequestId request) {
   co_return outcome.result();
 }
 
-Task<Outcome> Committer::conclude(Kind kind, Result<void> done, WriteErrors::Moment began, TimePoint until) {
+Task<Outcome> Committer::conclude(Kind kind, Result<void> done, WriteErrors::Moment began, Deadline until) {
   std::optional<Error> broken = chunks_.broken();
   Outcome outcome = errors_.outcome(done, broken, began);
   // Temporary files, and those that are replaced, are often removed before they are completely written back.
@@ -169,7 +168,7 @@ void Committer::give_back_unused() {
 }
 
 // A file that has only left the exports still exists, so the loss of its data must be reported.
-Task<bool> Committer::is_removed(TimePoint until) {
+Task<bool> Committer::is_removed(Deadline until) {
   GetAttributesRequest request{.inode = inode_.id()};
   auto reply = co_await shared_.master.ask_until(request, until);
   co_return reply.failed_with(ErrorCode::kStale) && !detail_of<NotExported>(reply.error());
@@ -189,7 +188,7 @@ Result<void> Committer::what_was_lost(const Written& written) const {
   return errors_.any_since(written.began) ? Result<void>(errors_.last()) : Result<void>();
 }
 
-Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint until) {
+Task<Result<void>> Committer::make_durable(Kind kind, Written written, Deadline until) {
   for (;;) {
     Result<void> done = co_await sync_chunks(until);
     // A program that opens the file for writing while its chunks are being sealed waits until this is done, and then
@@ -209,7 +208,7 @@ Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint
     // No caller waits if only times are left. But an fdatasync that follows would have to wait for this commit, so
     // limit its time.
     bool only_times = kind == Kind::kBackground && !seal && !must_commit_data();
-    TimePoint commit_until = only_times ? std::min(until, shared_.world.clock().now() + kTimesWait) : until;
+    const Deadline commit_until = only_times ? until.at_most(shared_.world.clock().now() + kTimesWait) : until;
     Versions versions;
     if (done && (seal || needed)) done = co_await commit(kind, written, seal, commit_until, &versions);
     if (!done) facts.error = done.error().code;
@@ -237,7 +236,7 @@ Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint
 
 // Programs truncate files while others write them (O_TRUNC). If the master has truncated the file before this commit
 // arrived, its answer drops the data past the new end, and the rest can then be committed.
-Task<bool> Committer::cut_answered(TimePoint until) {
+Task<bool> Committer::cut_answered(Deadline until) {
   while (inode_.changing > 0 && !shared_.patience.is_over(until)) {
     Result<void> slept = co_await tasks_.sleep_for(kAnswerPause);
     if (!slept) co_return false;
@@ -248,7 +247,7 @@ Task<bool> Committer::cut_answered(TimePoint until) {
 // The master may have bumped the version of a chunk before the commit arrived, for example for a replica that has
 // returned. Returns true if so: then the new version is known, writes that a replica may lack are sent again, and the
 // commit can be repeated. The same holds if a reader or a recall has retired a committed chunk meanwhile.
-Task<bool> Committer::ask_versions(Versions refused, WriteErrors::Moment began, TimePoint until) {
+Task<bool> Committer::ask_versions(Versions refused, WriteErrors::Moment began, Deadline until) {
   bool moved = false;
   for (const auto& [index, version] : refused) {
     if (const WrittenChunk* chunk = chunks_.find(index)) {
@@ -268,7 +267,7 @@ struct Committer::Round {
   Result<void> result;
 };
 
-Task<Result<void>> Committer::sync_chunks(TimePoint until) {
+Task<Result<void>> Committer::sync_chunks(Deadline until) {
   auto round = std::make_shared<Round>();  // shared by the tasks that work on it
   for (uint64_t index : chunks_.changed()) {
     const std::shared_ptr<ChunkWriter>& writer = chunks_.all().at(index).writer;
@@ -289,7 +288,7 @@ Task<Result<void>> Committer::sync_chunks(TimePoint until) {
   co_return round->result;
 }
 
-Task<void> Committer::sync_next_chunks(std::shared_ptr<Round> round, TimePoint until, Promise<void> done) {
+Task<void> Committer::sync_next_chunks(std::shared_ptr<Round> round, Deadline until, Promise<void> done) {
   while (!round->left.empty() && round->result) {
     std::shared_ptr<ChunkWriter> writer = std::move(round->left.back());
     round->left.pop_back();
@@ -334,7 +333,7 @@ std::vector<CommitOp::Chunk> Committer::chunks_to_commit(const Written& written,
 // Many chunks need several commits, in the order of the file. If this mount dies between two of them, the file ends
 // where the first one did, or has its old content from there on, as if the rest had not been written. Each commit
 // includes the time, because a file with some new content must not look unchanged.
-Task<Result<void>> Committer::commit(Kind kind, Written written, bool seal, TimePoint until, Versions* refused) {
+Task<Result<void>> Committer::commit(Kind kind, Written written, bool seal, Deadline until, Versions* refused) {
   std::vector<CommitOp::Chunk> items = chunks_to_commit(written, seal);
   std::vector<CommitOp::Overwritten> overwritten = chunks_.overwritten(items);
   size_t next = 0;
@@ -376,7 +375,7 @@ Task<Result<void>> Committer::commit(Kind kind, Written written, bool seal, Time
 
 // Under the lease, the commit goes through the journal: in order with this mount's other changes, and with many files
 // in one message. The leader ends the lease of a removed file without notice when the file is gone.
-Task<Result<MutationReply>> Committer::send(Kind kind, CommitOp op, TimePoint until) {
+Task<Result<MutationReply>> Committer::send(Kind kind, CommitOp op, Deadline until) {
   const bool by_journal = has_lease() && shared_.journal.usable() && (inode_.attributes.nlink > 0 || open_());
   const bool urgent = kind != Kind::kBackground || mutex_.waiting() > 0 || sender_.writer_waits();
   if (by_journal) return shared_.journal.commit(std::move(op), urgent, until);

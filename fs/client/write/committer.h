@@ -82,23 +82,23 @@ class Committer {
   bool has_lease() const { return shared_.leases.writes(inode_); }
   void give_back_unused();
   // Reports the outcome of a sync to the file's handles, and drops data that is lost. Returns what the caller gets.
-  Task<Outcome> conclude(Kind kind, Result<void> done, WriteErrors::Moment began, TimePoint until);
-  Task<Result<void>> make_durable(Kind kind, Written written, TimePoint until);
-  Task<Result<void>> sync_chunks(TimePoint until);
-  Task<void> sync_next_chunks(std::shared_ptr<Round> round, TimePoint until, Promise<void> done);
+  Task<Outcome> conclude(Kind kind, Result<void> done, WriteErrors::Moment began, Deadline until);
+  Task<Result<void>> make_durable(Kind kind, Written written, Deadline until);
+  Task<Result<void>> sync_chunks(Deadline until);
+  Task<void> sync_next_chunks(std::shared_ptr<Round> round, Deadline until, Promise<void> done);
   // `refused`: gets the versions in the message that has failed.
-  Task<Result<void>> commit(Kind kind, Written written, bool seal, TimePoint until, Versions* refused);
-  Task<Result<MutationReply>> send(Kind kind, CommitOp op, TimePoint until);
+  Task<Result<void>> commit(Kind kind, Written written, bool seal, Deadline until, Versions* refused);
+  Task<Result<MutationReply>> send(Kind kind, CommitOp op, Deadline until);
   std::vector<CommitOp::Chunk> chunks_to_commit(const Written& written, bool seal) const;
   void committed(const CommitOp& op, const MutationReply& reply);
   // Waits for the answer to a truncation in flight. False: none came in time.
-  Task<bool> cut_answered(TimePoint until);
+  Task<bool> cut_answered(Deadline until);
   // True if the master has bumped a version in `refused`, so that the commit can be repeated.
-  Task<bool> ask_versions(Versions refused, WriteErrors::Moment began, TimePoint until);
+  Task<bool> ask_versions(Versions refused, WriteErrors::Moment began, Deadline until);
   // The result of a sync whose session has ended: an error only if the handles got one since it began.
   Result<void> what_was_lost(const Written& written) const;
   // Whether the file has no name any more. If it is not open either, its unwritten data does not matter.
-  Task<bool> is_removed(TimePoint until);
+  Task<bool> is_removed(Deadline until);
 
   WriterShared& shared_;
   const Inode& inode_;

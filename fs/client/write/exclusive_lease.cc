@@ -34,7 +34,7 @@ ExclusiveLease::Waiting::~Waiting() {
   if (lease_.batching_) lease_.leases_.tell_news();
 }
 
-Task<Result<void>> ExclusiveLease::take(TimePoint until, bool beside_recall) {
+Task<Result<void>> ExclusiveLease::take(Deadline until, bool beside_recall) {
   const Waiting waiting(*this);
   for (;;) {
     changes_.let_go_of_idle();
@@ -58,7 +58,7 @@ Task<Result<void>> ExclusiveLease::take(TimePoint until, bool beside_recall) {
 }
 
 // Recalls of the lease that this mount holds are answered meanwhile, so two writers do not wait for each other.
-Task<Result<void>> ExclusiveLease::ask(TimePoint until) {
+Task<Result<void>> ExclusiveLease::ask(Deadline until) {
   Result<void> done = co_await shared_.master.wait_valid(until);
   if (!done) co_return done;
   const Semaphore::Permit lock = co_await asking_mutex_.lock();
@@ -82,7 +82,7 @@ Task<Result<void>> ExclusiveLease::ask(TimePoint until) {
   co_return done;
 }
 
-Task<Result<WriteLeaseReply>> ExclusiveLease::ask_masters(bool renew, TimePoint until) {
+Task<Result<WriteLeaseReply>> ExclusiveLease::ask_masters(bool renew, Deadline until) {
   const LeaseKeeper::Handover handover = leases_.begin_handover(inode_.id());
   const WriteLeaseRequest request{.inode = inode_.id(), .renew = renew};
   Result<WriteLeaseReply> reply = co_await shared_.master.ask_until(request, until);
@@ -96,7 +96,7 @@ bool ExclusiveLease::has_page_slot() const {
   return slot && leases_.going(inode_);
 }
 
-Task<Result<void>> ExclusiveLease::take_for_pages(TimePoint until, WriteErrors::Moment began) {
+Task<Result<void>> ExclusiveLease::take_for_pages(Deadline until, WriteErrors::Moment began) {
   bool asked = false;
   while (!errors_.session_ended_since(began)) {
     if (may_write_pages()) co_return Result<void>();
@@ -109,7 +109,7 @@ Task<Result<void>> ExclusiveLease::take_for_pages(TimePoint until, WriteErrors::
       if (none_for_pages_ && asked) co_return *std::exchange(none_for_pages_, std::nullopt);
       none_for_pages_.reset();  // an error for a caller that did not wait for it
       asking_for_pages_ = true;
-      tasks_.spawn(ask_for_pages(Patience::for_request(until, 0)));
+      tasks_.spawn(ask_for_pages(until.for_request(0)));
     }
     asked = true;
     Result<void> waited = co_await leases_.wait_news(until);
@@ -119,7 +119,7 @@ Task<Result<void>> ExclusiveLease::take_for_pages(TimePoint until, WriteErrors::
 }
 
 // Other sessions that are being recalled may have dirty pages of the same chunk, so only one writes at a time.
-Task<Result<void>> ExclusiveLease::ask_for_page_slot(TimePoint until) {
+Task<Result<void>> ExclusiveLease::ask_for_page_slot(Deadline until) {
   uint64_t recall = leases_.newest_recall(inode_);
   const uint64_t reports = leases_.reports();
   const Result<WriteLeaseReply> reply = co_await ask_masters(true, until);
@@ -135,7 +135,7 @@ Task<Result<void>> ExclusiveLease::ask_for_page_slot(TimePoint until) {
 }
 
 // Runs concurrently with take_for_pages(), which must also notice a recall.
-Task<void> ExclusiveLease::ask_for_pages(TimePoint until) {
+Task<void> ExclusiveLease::ask_for_pages(Deadline until) {
   Result<void> leased = co_await take(until, true);
   asking_for_pages_ = false;
   none_for_pages_.reset();

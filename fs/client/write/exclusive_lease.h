@@ -35,13 +35,13 @@ class ExclusiveLease {
   bool may_write() const { return held() && (batching_ || !leases_.recalling(inode_)); }
   // Waits until may_write(). At the deadline, fails with kIo or the error of the last request. It can take longer:
   // OutsideChanges::heard() makes requests with their own timeouts.
-  Task<Result<void>> take(TimePoint until) { return take(until, false); }
+  Task<Result<void>> take(Deadline until) { return take(until, false); }
 
   // Whether dirty pages of mappings may be written now.
   bool may_write_pages() const { return may_write() || has_page_slot(); }
   // Waits until may_write_pages(). Also fails if the session has ended since `began`: the pages may then be based on
   // outdated data.
-  Task<Result<void>> take_for_pages(TimePoint until, WriteErrors::Moment began);
+  Task<Result<void>> take_for_pages(Deadline until, WriteErrors::Moment began);
   // Whether this mount has the page slot: its lease is being recalled, but dirty pages may still be written.
   bool has_page_slot() const;
 
@@ -87,11 +87,11 @@ class ExclusiveLease {
   // Whether no master waits for the current recall any more: it was answered, or its master no longer leads.
   bool recall_is_over() const { return leases_.going(inode_) && over_ == leases_.newest_recall(inode_); }
   // `beside_recall`: also during a recall for which recall_is_over() is true.
-  Task<Result<void>> take(TimePoint until, bool beside_recall);
-  Task<Result<void>> ask(TimePoint until);
-  Task<Result<WriteLeaseReply>> ask_masters(bool renew, TimePoint until);
-  Task<void> ask_for_pages(TimePoint until);
-  Task<Result<void>> ask_for_page_slot(TimePoint until);
+  Task<Result<void>> take(Deadline until, bool beside_recall);
+  Task<Result<void>> ask(Deadline until);
+  Task<Result<WriteLeaseReply>> ask_masters(bool renew, Deadline until);
+  Task<void> ask_for_pages(Deadline until);
+  Task<Result<void>> ask_for_page_slot(Deadline until);
   TimePoint now() const { return shared_.world.clock().now(); }
 
   WriterShared& shared_;

@@ -92,13 +92,12 @@ Task<Result<void>> FileWriter::decode_for_pages(uint64_t offset, uint64_t size, 
 Task<Result<Semaphore::Permit>> FileWriter::admit(Change change, RequestId request) {
   const uint64_t units = change == Change::kWrite ? 1 : kAllAdmitted;
   if (Semaphore::Permit permit; admitted_.try_acquire(units, permit)) co_return permit;
-  Result<Semaphore::Permit> permit =
-      co_await admitted_.acquire_until(units, shared_.patience, shared_.deadline(request));
+  Result<Semaphore::Permit> permit = co_await shared_.patience.acquire(admitted_, units, shared_.deadline(request));
   if (!permit) co_return Error(ErrorCode::kIo, "an earlier write or truncation of the file did not finish in time");
   co_return permit;
 }
 
-Task<Result<Semaphore::Permit>> FileWriter::lock_to_write(TimePoint until) {
+Task<Result<Semaphore::Permit>> FileWriter::lock_to_write(Deadline until) {
   const ExclusiveLease::Waiting waiting(lease_);
   for (;;) {
     Result<void> leased = co_await lease_.take(until);
@@ -131,13 +130,13 @@ Task<void> FileWriter::wait_for_link(uint64_t bytes) {
   --waiting_for_link_;
 }
 
-Task<Result<FileWriter::Room>> FileWriter::wait_for_room(uint64_t bytes, TimePoint until) {
-  Clock& clock = shared_.patience;
+Task<Result<FileWriter::Room>> FileWriter::wait_for_room(uint64_t bytes, Deadline until) {
+  const Clock& clock = shared_.world.clock();
   Result<Semaphore::Permit> durable = Semaphore::Permit(), committed = Semaphore::Permit();
   Causes& causes = shared_.world.executor().causes();
   if (!shared_.memory.try_acquire(bytes, *durable)) {
     const NamedWait wait(causes, clock);
-    durable = co_await shared_.memory.acquire_until(bytes, clock, until);
+    durable = co_await shared_.patience.acquire(shared_.memory, bytes, until);
     wait.end(WaitKind::kMemory);
   }
   if (durable && shared_.master.memory().enabled()) {
@@ -145,7 +144,7 @@ Task<Result<FileWriter::Room>> FileWriter::wait_for_room(uint64_t bytes, TimePoi
     if (shared_.kept_memory.free() < shared_.kept_bytes_max / 2 + bytes && uncommitted()) write_back_.hurry();
     if (!shared_.kept_memory.try_acquire(bytes, *committed)) {
       const NamedWait wait(causes, clock);
-      committed = co_await shared_.kept_memory.acquire_until(bytes, clock, until);
+      committed = co_await shared_.patience.acquire(shared_.kept_memory, bytes, until);
       wait.end(WaitKind::kMemory);
     }
   }
@@ -165,7 +164,7 @@ Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer 
   if (admitted || data.size() >= WriteThreads::kLargeBytes || turn_.free() == 0)
     checksums = co_await take_turn(offset, data, admitted);
   co_await wait_for_link(data.size());
-  TimePoint until = shared_.deadline(request);
+  Deadline until = shared_.deadline(request);
   // Wait for memory first. So a writer with the lease and the lock waits only for servers, and a recall never waits for
   // the data of other files.
   Result<Room> room = co_await wait_for_room(data.size(), until);
@@ -186,7 +185,7 @@ Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer 
   co_return at;
 }
 
-Task<Result<void>> FileWriter::write_locked(uint64_t offset, Buffer data, Room room, RequestId request, TimePoint until,
+Task<Result<void>> FileWriter::write_locked(uint64_t offset, Buffer data, Room room, RequestId request, Deadline until,
                                             PieceChecksums known) {
   written_at_ = shared_.world.clock().now();
   changes_.lease_seen();
@@ -222,7 +221,7 @@ void FileWriter::pages_ended(uint64_t offset, const Result<void>& result) {
               quoted(result.error().message()));
 }
 
-Task<Result<Semaphore::Permit>> FileWriter::lock_to_write_pages(TimePoint until) {
+Task<Result<Semaphore::Permit>> FileWriter::lock_to_write_pages(Deadline until) {
   const WriteErrors::Moment began = errors_.now();
   const ExclusiveLease::Waiting waiting(lease_);
   for (;;) {
@@ -234,7 +233,7 @@ Task<Result<Semaphore::Permit>> FileWriter::lock_to_write_pages(TimePoint until)
   }
 }
 
-Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, TimePoint until) {
+Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, Deadline until) {
   const Result<Semaphore::Permit> lock = co_await lock_to_write_pages(until);
   if (!lock) co_return lock.error();
   pages_unseen_ = pages_unseen_ || !lease_.held();
@@ -263,7 +262,7 @@ Task<Result<void>> FileWriter::show_pages() {
 // ---------------------------------------------------------------- ranges (fallocate)
 
 Task<Result<void>> FileWriter::allocate(uint64_t offset, uint64_t length, bool keep_size, const StillWanted& wanted) {
-  TimePoint until = shared_.deadline();
+  Deadline until = shared_.deadline();
   Result<Semaphore::Permit> lock = co_await lock_to_write(until);
   if (!lock) co_return lock.error();
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
@@ -313,7 +312,7 @@ Task<Result<void>> FileWriter::trim(uint64_t index) {
 // so while a chunk is decoded.
 Task<Result<void>> FileWriter::zero(uint64_t offset, uint64_t length, const StillWanted& wanted) {
   uint64_t at = offset;
-  for (TimePoint until = shared_.deadline(); at < offset + length;) {
+  for (Deadline until = shared_.deadline(); at < offset + length;) {
     if (at < inode_.attributes.size && must_decode(at, 1)) {
       const WriteErrors::Moment began = errors_.now();
       const Result<void> decoded = co_await decode(at, 1);

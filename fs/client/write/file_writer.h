@@ -215,8 +215,8 @@ class FileWriter {
 
  private:
   // Waits for the lease and for the Sender's lock, which every change of the content needs.
-  Task<Result<Semaphore::Permit>> lock_to_write(TimePoint until);
-  Task<Result<Semaphore::Permit>> lock_to_write_pages(TimePoint until);  // the page slot is enough
+  Task<Result<Semaphore::Permit>> lock_to_write(Deadline until);
+  Task<Result<Semaphore::Permit>> lock_to_write_pages(Deadline until);  // the page slot is enough
   struct Room {  // for the memory of written data
     Semaphore::Permit until_durable;
     Semaphore::Permit until_committed;  // empty if the StateMemory is disabled
@@ -225,11 +225,11 @@ class FileWriter {
   // computed them. Later writes and dirty pages wait for their turn meanwhile.
   Task<PieceChecksums> take_turn(std::optional<uint64_t> offset, Buffer data, std::optional<TimePoint> admitted = {});
   Task<void> wait_for_link(uint64_t bytes);
-  Task<Result<Room>> wait_for_room(uint64_t bytes, TimePoint until);
-  Task<Result<void>> write_locked(uint64_t offset, Buffer data, Room room, RequestId request, TimePoint until,
+  Task<Result<Room>> wait_for_room(uint64_t bytes, Deadline until);
+  Task<Result<void>> write_locked(uint64_t offset, Buffer data, Room room, RequestId request, Deadline until,
                                   PieceChecksums known = {});
   void reserve(CommitOp::Reservation range);
-  Task<Result<void>> write_pages_until(uint64_t offset, Buffer data, TimePoint until);
+  Task<Result<void>> write_pages_until(uint64_t offset, Buffer data, Deadline until);
   // Ends what incremented `writing_pages_`.
   void pages_ended(uint64_t offset, const Result<void>& result);
   void range_changed(uint64_t offset);

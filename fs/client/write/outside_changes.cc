@@ -80,7 +80,7 @@ void OutsideChanges::replaced(const Attributes& attributes, uint64_t first, uint
   if (chunks_.empty() && unsent_.empty()) pending_.clean();
 }
 
-Task<Result<void>> OutsideChanges::ask_end(TimePoint until) {
+Task<Result<void>> OutsideChanges::ask_end(Deadline until) {
   const uint64_t cuts = pending_.cuts();
   GetAttributesRequest request{.inode = inode_.id()};
   auto reply = co_await shared_.master.ask_until(request, until);
@@ -91,7 +91,7 @@ Task<Result<void>> OutsideChanges::ask_end(TimePoint until) {
   co_return Result<void>();
 }
 
-Task<Result<void>> OutsideChanges::ask_size(TimePoint until) {
+Task<Result<void>> OutsideChanges::ask_size(Deadline until) {
   // The change may still be under way, and a question would overtake it. This empty change follows it in the log, or
   // acknowledges its number, so that the masters refuse it. Only an even older unanswered change prevents that.
   const Result<MutationReply> fenced = co_await shared_.master.mutate_until(ReturnChunksOp{}, until);

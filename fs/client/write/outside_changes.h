@@ -38,9 +38,9 @@ class OutsideChanges {
   // They have replaced the chunks in [first, end).
   void replaced(const Attributes& attributes, uint64_t first, uint64_t end);
   // Takes the masters' size if it is larger (PendingAttributes::end_unknown).
-  Task<Result<void>> ask_end(TimePoint until);
+  Task<Result<void>> ask_end(Deadline until);
   // A change of the size got no answer (PendingAttributes::size_in_doubt): finds out whether it was made.
-  Task<Result<void>> ask_size(TimePoint until);
+  Task<Result<void>> ask_size(Deadline until);
 
  private:
   Task<void> check_chunks();

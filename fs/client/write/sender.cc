@@ -28,9 +28,9 @@ Sender::Sender(WriterShared& shared, const Inode& inode, UnsentWrites& unsent, W
       errors_(errors),
       mutex_(shared.world.executor()) {}
 
-Task<Result<Semaphore::Permit>> Sender::lock(TimePoint until) {
+Task<Result<Semaphore::Permit>> Sender::lock(Deadline until) {
   if (mutex_.free() == 0) shared_.journal.hurry();  // a commit that seals the chunks may hold the lock
-  Result<Semaphore::Permit> locked = co_await mutex_.acquire_until(1, shared_.patience, until);
+  Result<Semaphore::Permit> locked = co_await shared_.patience.acquire(mutex_, 1, until);
   if (!locked) co_return Error(ErrorCode::kIo, "an earlier write to the file did not finish in time");
   co_return locked;
 }
@@ -38,7 +38,7 @@ Task<Result<Semaphore::Permit>> Sender::lock(TimePoint until) {
 // ---------------------------------------------------------------- collecting
 
 // `room` belongs to the first piece. There is a second one only if the data crosses the end of a chunk.
-Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until,
+Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit room, Deadline until,
                                  const Collected& collected, PieceChecksums known) {
   if (offset % kChunkSizeBytes + data.size() > kChunkSizeBytes) known.clear();
   WriteErrors::Moment began = errors_.now();
@@ -73,7 +73,7 @@ bool Sender::must_send_before(uint64_t offset, uint64_t size) const {
          opens_too_many(chunk_index(offset));
 }
 
-Task<Result<void>> Sender::send_or_keep(TimePoint until) {
+Task<Result<void>> Sender::send_or_keep(Deadline until) {
   if (lacks_space()) co_return Result<void>();  // WriteBack tries again
   const WriteErrors::Moment began = errors_.now();
   const Result<void> sent = co_await send_all(Delivery::kAccepted, until);
@@ -116,7 +116,7 @@ void Sender::cache_torn_pages(const Payload& data) {
 // ---------------------------------------------------------------- sending
 
 // After a snapshot, each opening makes a new chunk on all replicas. send_chunk() repeats an opening that fails here.
-Task<void> Sender::open_in_parallel(TimePoint until) {
+Task<void> Sender::open_in_parallel(Deadline until) {
   std::vector<uint64_t> indexes;
   for (const uint64_t index : unsent_.chunks()) {
     if (!chunks_.contains(index) && index * kChunkSizeBytes < inode_.attributes.size) indexes.push_back(index);
@@ -129,13 +129,13 @@ Task<void> Sender::open_in_parallel(TimePoint until) {
 }
 
 // A commit must not name a chunk past the end of a file that was truncated or deleted meanwhile.
-Task<void> Sender::open_existing(uint64_t index, TimePoint until) {
+Task<void> Sender::open_existing(uint64_t index, Deadline until) {
   (void)co_await opener_.open(index, until, false);
   const uint64_t begin = index * kChunkSizeBytes;
   if (!unsent_.overlaps(begin, begin + kChunkSizeBytes) && chunks_.contains(index)) chunks_.retire(index);
 }
 
-Task<Result<void>> Sender::send_all(Delivery delivery, TimePoint until) {
+Task<Result<void>> Sender::send_all(Delivery delivery, Deadline until) {
   if (unsent_.pieces() > 1) {
     const WriteErrors::Moment began = errors_.now();
     co_await open_in_parallel(until);
@@ -148,7 +148,7 @@ Task<Result<void>> Sender::send_all(Delivery delivery, TimePoint until) {
   co_return Result<void>();
 }
 
-Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, TimePoint until) {
+Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, Deadline until) {
   WriteErrors::Moment began = errors_.now();
   Result<std::shared_ptr<ChunkWriter>> writer = co_await opener_.open(index, until);
   Result<void> room;
@@ -191,7 +191,7 @@ Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, TimePoi
   co_return Result<void>();
 }
 
-Task<Result<uint64_t>> Sender::zero_next(uint64_t begin, uint64_t end, TimePoint until) {
+Task<Result<uint64_t>> Sender::zero_next(uint64_t begin, uint64_t end, Deadline until) {
   WriteErrors::Moment began = errors_.now();
   Result<void> sent = co_await send_all(Delivery::kAccepted, until);
   shared_.ranges.forget(inode_.id());  // sending may have cached pages under the generation of this change
@@ -221,7 +221,7 @@ Task<Result<uint64_t>> Sender::zero_next(uint64_t begin, uint64_t end, TimePoint
   co_return chunk_begin + kChunkSizeBytes;
 }
 
-Task<Result<void>> Sender::flush(TimePoint until) {
+Task<Result<void>> Sender::flush(Deadline until) {
   {
     Result<Semaphore::Permit> locked = co_await lock(until);
     if (!locked) co_return locked.error();

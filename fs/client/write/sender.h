@@ -27,7 +27,7 @@ class Sender {
          PendingAttributes& pending, ChunkOpener& opener, WriteErrors& errors);
 
   // kIo at `until`.
-  Task<Result<Semaphore::Permit>> lock(TimePoint until);
+  Task<Result<Semaphore::Permit>> lock(Deadline until);
   bool writer_waits() const { return mutex_.waiting() > 0; }
 
   // Collects data. Sends everything at 1 MiB (less on a slow link), at the end of a chunk, and if must_send_before().
@@ -35,7 +35,7 @@ class Sender {
   // `room`: the permit for its memory. `collected` gets each piece with its offset and checksums, before it is sent.
   // `known`: the checksums of `data`, if the caller has them. With `room`, a lack of space does not fail the write.
   using Collected = std::function<void(uint64_t, const Buffer&, const PieceChecksums&)>;
-  Task<Result<void>> write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until,
+  Task<Result<void>> write(uint64_t offset, Buffer data, Semaphore::Permit room, Deadline until,
                            const Collected& collected = {}, PieceChecksums known = {});
   // Whether this piece would exceed a limit of the collected data: 1 MiB, 256 pieces, or 8 chunks that are not open.
   bool must_send_before(uint64_t offset, uint64_t size) const;
@@ -43,13 +43,13 @@ class Sender {
   void collect_again(uint64_t offset, Buffer data) { unsent_.put(offset, std::move(data), {}); }
   // Zeros the next chunk that has data in [begin, end). Indexes without a chunk are holes already. Returns the offset
   // up to which the range is done. If chunks may be coded, it stops after such holes, so that the caller can decode.
-  Task<Result<uint64_t>> zero_next(uint64_t begin, uint64_t end, TimePoint until);
+  Task<Result<uint64_t>> zero_next(uint64_t begin, uint64_t end, Deadline until);
   // Sends everything that was collected, chunk by chunk. Data that cannot be sent yet is kept for another
   // attempt. If a chunk cannot be opened, and neither space nor servers would help, its data is dropped (failed()).
-  Task<Result<void>> send_all(Delivery delivery, TimePoint until);
+  Task<Result<void>> send_all(Delivery delivery, Deadline until);
   // Takes the lock, sends everything, and waits until all replicas have accepted it. If this last wait times out, the
   // file's handles get the error too, but the data is kept.
-  Task<Result<void>> flush(TimePoint until);
+  Task<Result<void>> flush(Deadline until);
   uint64_t unsynced_bytes() const { return unsent_.bytes() + chunks_.unsynced_bytes(); }
 
   // ---- full chunkservers. Accepted data is kept, and sent again, as in an outage.
@@ -74,10 +74,10 @@ class Sender {
   // for that.
   bool opens_too_many(uint64_t index) const;
   // Like send_all(), but succeeds if the data lacks space, and is kept.
-  Task<Result<void>> send_or_keep(TimePoint until);
-  Task<void> open_in_parallel(TimePoint until);
-  Task<void> open_existing(uint64_t index, TimePoint until);
-  Task<Result<void>> send_chunk(uint64_t index, Delivery delivery, TimePoint until);
+  Task<Result<void>> send_or_keep(Deadline until);
+  Task<void> open_in_parallel(Deadline until);
+  Task<void> open_existing(uint64_t index, Deadline until);
+  Task<Result<void>> send_chunk(uint64_t index, Delivery delivery, Deadline until);
   void put(uint64_t offset, const Buffer& data, Semaphore::Permit room, const Collected& collected,
            PieceChecksums checksums);
   // The data in [begin, end) is lost. If it had made the file longer, the file ends with the data before it.

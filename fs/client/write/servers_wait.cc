@@ -10,9 +10,9 @@ namespace {
 constexpr Duration kAskAgain = std::chrono::milliseconds(500);
 }  // namespace
 
-TimePoint ServersWait::count_from(TimePoint began) {
+Deadline ServersWait::count_from(TimePoint began) {
   began_ = std::max(began_, began);
-  if (!Patience::is_patient(deadline_)) deadline_ = began_ + shared_.patience.timeout();
+  if (!deadline_.is_patient()) deadline_ = began_ + shared_.patience.timeout();
   return deadline_;
 }
 
@@ -25,7 +25,7 @@ Task<Result<void>> ServersWait::pause_after(Error refusal, TaskGroup& tasks) {
     patience.note_outage("chunkservers", refusal);
     if (patience.is_over(began_ + kServersWait)) {
       bool gives_up = true;
-      if (Patience::is_patient(deadline_)) gives_up = co_await shared_.master.has_lost(inode_, index_, {});
+      if (deadline_.is_patient()) gives_up = co_await shared_.master.has_lost(inode_, index_, {});
       if (gives_up) co_return refusal;
       began_ = patience.now();
     }

@@ -13,11 +13,11 @@ namespace cairn {
 
 class ServersWait {
  public:
-  ServersWait(WriterShared& shared, InodeId inode, uint64_t index, TimePoint began, TimePoint deadline)
+  ServersWait(WriterShared& shared, InodeId inode, uint64_t index, TimePoint began, Deadline deadline)
       : shared_(shared), inode_(inode), index_(index), began_(began), deadline_(deadline), space_(shared.patience) {}
 
   // Lets all limits count from `began`. Returns the new deadline.
-  TimePoint count_from(TimePoint began);
+  Deadline count_from(TimePoint began);
   // Returns when the request should be repeated. Otherwise kNoSpace if the servers stay full, or else `refusal`. Under
   // a patient deadline, only a lost chunk ends the wait for servers.
   Task<Result<void>> pause_after(Error refusal, TaskGroup& tasks);
@@ -27,7 +27,7 @@ class ServersWait {
   const InodeId inode_;
   const uint64_t index_;
   TimePoint began_;  // under a patient deadline, also the last check for a loss
-  TimePoint deadline_;
+  Deadline deadline_;
   SpaceWait space_;
 };
 

@@ -72,9 +72,9 @@ Task<Result<WriteSpace::Taken>> WriteSpace::take_for_reservation(uint64_t offset
 }
 
 Task<Result<WriteSpace::Taken>> WriteSpace::wait_for(SpaceNeed need, RequestId request) {
-  const TimePoint deadline = shared_.deadline(request);
+  const Deadline deadline = shared_.deadline(request);
   ServersWait wait(shared_, need.inode, chunk_index(need.offset), shared_.patience.now(), deadline);
-  const Result<Semaphore::Permit> turn = co_await turn_.acquire_until(1, shared_.patience, deadline);
+  const Result<Semaphore::Permit> turn = co_await shared_.patience.acquire(turn_, 1, deadline);
   if (!turn) co_return Error(ErrorCode::kIo, "an earlier write to the file did not get its space in time");
   Result<void> ready;
   if (sender_.lacks_space()) ready = co_await committer_.sync(Committer::Kind::kAll, request);

@@ -47,7 +47,7 @@ struct WriterShared {
   uint64_t syncs_without_space = 0;  // since the Client has last looked
   WriteThreads threads{world};
 
-  TimePoint deadline(RequestId request = 0) const { return patience.deadline(request); }
+  Deadline deadline(RequestId request = 0) const { return patience.deadline(request); }
 };
 
 }  // namespace cairn

@@ -6,6 +6,7 @@ cairn_test(client_test
     cache/range_cache_test.cc
     data/chunk_writer_test.cc
     data/near_reads_test.cc
+    data/patience_test.cc
     data/replica_round_test.cc
     data/retained_writes_test.cc
     data/server_pool_test.cc

@@ -282,7 +282,7 @@ Task<void> write_then_write_synced(ChunkWriter* writer) {
 // The writer frees durable data, so the replacement would stay empty.
 TEST_F(ChunkWriterTest, ChunkThatBecomesDurableDuringItsReplacementStays) {
   std::vector<ChunkId> returned;
-  spares_.take = [this](TimePoint, TimePoint) { return take_spare_slowly(nodes_.front()); };
+  spares_.take = [this](TimePoint, Deadline) { return take_spare_slowly(nodes_.front()); };
   spares_.give_back = [&returned](ChunkId chunk) { returned.push_back(chunk); };
   start();
   master_->refusal = ErrorCode::kTooFewReplicas;

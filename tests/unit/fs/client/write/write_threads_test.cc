@@ -38,7 +38,7 @@ TEST_F(WriteThreadsTest, AWriteAcrossTwoChunksGetsChecksumsForEachPart) {
     ++pieces;
   };
   const uint64_t offset = kChunkSizeBytes - kOffset;
-  const TimePoint until = parts.shared.deadline();
+  const Deadline until = parts.shared.deadline();
   EXPECT_TRUE(parts.run(parts.sender.write(offset, data_, {}, until, check, piece_checksums(offset, {&data_, 1}))));
   EXPECT_EQ(pieces, 2U);
 }
