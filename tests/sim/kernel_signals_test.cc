@@ -50,6 +50,17 @@ TEST_P(SignalledCalls, ARenameDoesNotHappenLater) {
   EXPECT_EQ(0, run(1, kernel(1).stat("/d/new")).error);
 }
 
+TEST_P(SignalledCalls, AFlagIsNotSetLater) {
+  cluster_->pause_masters();
+  cluster_->simulator().run_for(12s);  // the session is suspended, so the change is not sent yet
+  kill_during(kernel(0).set_synced(file_));
+  cluster_->resume_masters();
+  cluster_->simulator().run_for(10s);
+  const InodeId inode(SimKernel::inode_of(file_));
+  const auto get_flags = [inode](FileSystem& fs) { return fs.get_xattr(inode, std::string(kSyncedXattr)); };
+  EXPECT_TRUE(cluster_->run<Result<std::string>>(1, get_flags).value().failed_with(ErrorCode::kNoData));
+}
+
 TEST_P(SignalledCalls, ALookupWaitsForARenameThatWasSent) {
   ASSERT_EQ(0, run(1, kernel(1).stat("/d/old")).error);
   cluster_->mount_node(1).pause();  // the masters wait for its answer to a recall

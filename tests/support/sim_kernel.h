@@ -130,6 +130,7 @@ class SimKernel final : public KernelDevice {
   Task<int> chmod(std::string path, uint32_t mode);
   Task<int> truncate(std::string path, uint64_t size);
   Task<int> ftruncate(FilePtr file, uint64_t size);
+  Task<int> set_synced(FilePtr file);                             // only the IOCTL of `chattr +S`
   Task<int> set_mtime(FilePtr file, Duration since_1970);         // futimens(3)
   using Listing = std::vector<std::pair<std::string, uint64_t>>;  // names and inodes
   Task<Sys<Listing>> list(std::string path);

@@ -78,6 +78,13 @@ Task<int> SimKernel::set_mtime(FilePtr file, Duration since_1970) {
   co_return failed;
 }
 
+Task<int> SimKernel::set_synced(FilePtr file) {
+  constexpr uint32_t kSetFlags = 0x40086602, kSynced = 8;  // <linux/fs.h>: FS_IOC_SETFLAGS, FS_SYNC_FL
+  const fuse_ioctl_in call{.fh = file->handle, .cmd = kSetFlags, .in_size = sizeof kSynced};
+  const Answer answer = co_await ask(FUSE_IOCTL, file->inode->number, bytes_of(call) + bytes_of(kSynced));
+  co_return answer.error;
+}
+
 Task<int> SimKernel::truncate(std::string path, uint64_t size) {
   co_await pause();
   fuse_setattr_in what{.valid = FATTR_SIZE, .size = size};

@@ -286,10 +286,10 @@ Task<void> set_flags(Mount& mount, Reply reply, InodeId id, uint32_t flags, Call
   std::string name(kSyncedXattr);
   Result<void> set;
   if (letters.empty()) {
-    set = co_await mount.file_system.remove_xattr(id, std::move(name), {});
+    set = co_await mount.file_system.remove_xattr(id, std::move(name), {}, reply.number());
     if (set.failed_with(ErrorCode::kNoData)) set = Result<void>();
   } else {
-    set = co_await mount.file_system.set_xattr(id, std::move(name), std::move(letters), false, false);
+    set = co_await mount.file_system.set_xattr(id, std::move(name), std::move(letters), false, false, reply.number());
   }
   inode->attributes_change();
   if (set) {
