@@ -21,9 +21,12 @@ class SignalledCalls : public Kernels, public testing::WithParamInterface<bool> 
     write(0, file_, 0, "synced");
     ASSERT_EQ(0, run(0, kernel(0).fsync(file_)));
   }
-  void write_while_servers_hang(size_t bytes = 10) {
+  void hang_servers() {
     for (size_t i = 0; i < 3; ++i)
       cluster_->server(i).pause();
+  }
+  void write_while_servers_hang(size_t bytes = 10) {
+    hang_servers();
     write(0, file_, 0, std::string(bytes, 'x'));
   }
   void resume_servers() {
@@ -31,11 +34,20 @@ class SignalledCalls : public Kernels, public testing::WithParamInterface<bool> 
       cluster_->server(i).resume();
     cluster_->simulator().run_for(10s);
   }
-  void kill_during(Task<int> call) {
-    const auto result = begin(0, std::move(call));
+  void lose_session() {
+    cluster_->mount_node(0).pause();
+    cluster_->simulator().run_for(15s);
+    cluster_->mount_node(0).resume();
+    cluster_->simulator().run_for(2s);
+  }
+  void kill_soon() {
     cluster_->simulator().run_for(200ms);
     kernel(0).kill_waiting();
     cluster_->simulator().run_for(200ms);
+  }
+  void kill_during(Task<int> call) {
+    const auto result = begin(0, std::move(call));
+    kill_soon();
     EXPECT_EQ(EINTR, *result);
   }
 
@@ -72,10 +84,7 @@ TEST_P(SignalledCalls, ALookupWaitsForARenameThatWasSent) {
 TEST_P(SignalledCalls, ARenameLeavesTheErrorToTheNextOne) {
   write_while_servers_hang();
   kill_during(kernel(0).rename("/d/new", "/d/old"));
-  cluster_->mount_node(0).pause();
-  cluster_->simulator().run_for(15s);
-  cluster_->mount_node(0).resume();
-  cluster_->simulator().run_for(2s);
+  lose_session();
   resume_servers();
   EXPECT_EQ(EIO, run(0, kernel(0).rename("/d/new", "/d/old")));
 }
@@ -102,10 +111,19 @@ TEST_P(SignalledCalls, ACloseReleasesNoLockOfTheNextProcess) {
 TEST_P(SignalledCalls, AnFsyncLeavesTheErrorToTheNextOne) {
   write_while_servers_hang();
   kill_during(kernel(0).fsync(file_));
-  cluster_->mount_node(0).pause();
-  cluster_->simulator().run_for(15s);
-  cluster_->mount_node(0).resume();
-  cluster_->simulator().run_for(2s);
+  lose_session();
+  resume_servers();
+  EXPECT_EQ(EIO, run(0, kernel(0).fsync(file_)));
+}
+
+TEST_P(SignalledCalls, AWriteUnderTheFlagSLeavesTheErrorToTheNextFsync) {
+  ASSERT_EQ(0, run(0, kernel(0).set_synced(file_)));
+  hang_servers();
+  const auto written = begin(0, kernel(0).write(file_, 0, "lost"));
+  kill_soon();
+  ASSERT_TRUE(written->has_value());
+  EXPECT_EQ(EINTR, written->value().error);
+  lose_session();
   resume_servers();
   EXPECT_EQ(EIO, run(0, kernel(0).fsync(file_)));
 }
