@@ -75,19 +75,18 @@ class Client final : public FileSystem {
   Task<Result<Entry>> make_symlink(InodeId parent, std::string name, std::string target, Caller caller) override {
     return ops::make_symlink(*this, parent, std::move(name), std::move(target), caller);
   }
-  Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name, RequestId request = 0) override {
+  Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name, RequestId request) override {
     return ops::link(*this, inode, new_parent, std::move(new_name), request);
   }
   bool has_trash() const override { return escrow.rules().trash; }
-  Task<Result<void>> unlink(InodeId parent, std::string name, Remover by = {}, RequestId request = 0) override {
+  Task<Result<void>> unlink(InodeId parent, std::string name, Remover by, RequestId request) override {
     return ops::unlink(*this, parent, std::move(name), by, request);
   }
-  Task<Result<void>> remove_directory(InodeId parent, std::string name, Remover by = {},
-                                      RequestId request = 0) override {
+  Task<Result<void>> remove_directory(InodeId parent, std::string name, Remover by, RequestId request) override {
     return ops::remove_directory(*this, parent, std::move(name), by, request);
   }
   Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name, uint32_t flags,
-                            Remover by = {}, RequestId request = 0) override {
+                            Remover by, RequestId request) override {
     return ops::rename(*this, parent, std::move(name), new_parent, std::move(new_name), flags, by, request);
   }
   Task<Result<std::string>> command(InodeId directory, User user, uint16_t method, std::string message,
@@ -108,25 +107,25 @@ class Client final : public FileSystem {
   }
   Task<Result<std::vector<std::string>>> list_xattr(InodeId inode) override { return ops::list_xattr(*this, inode); }
   Task<Result<void>> set_xattr(InodeId inode, std::string name, std::string value, bool create_only, bool replace_only,
-                               RequestId request = 0) override {
+                               RequestId request) override {
     return ops::set_xattr(*this, {inode, std::move(name), std::move(value), create_only, replace_only}, request);
   }
   Task<Result<void>> remove_xattr(InodeId inode, std::string name, std::optional<Ownership> owned_by,
-                                  RequestId request = 0) override {
+                                  RequestId request) override {
     return ops::remove_xattr(*this, {inode, std::move(name), owned_by}, request);
   }
   Task<Result<void>> set_acl(InodeId inode, AclKind kind, std::string value, bool clear_set_gid,
-                             std::optional<Ownership> owned_by, RequestId request = 0) override;
+                             std::optional<Ownership> owned_by, RequestId request) override;
   Task<Result<StatFsReply>> stat_fs(InodeId inode) override;
 
-  Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags, RequestId request = 0) override {
+  Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags, RequestId request) override {
     return ops::open(*this, inode, flags, request);
   }
   Result<HandleId> opened_by_create(InodeId inode, OpenFlagsFs flags) override {
     return ops::opened_by_create(*this, inode, flags);
   }
   Task<void> release(HandleId handle) override { return ops::release(*this, handle); }
-  Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size, RequestId request = 0) override {
+  Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size, RequestId request) override {
     return ops::read(*this, handle, offset, size, request);
   }
   Task<Result<Warmed>> warm(HandleId handle, uint64_t offset, WallTime began) override {
@@ -150,14 +149,14 @@ class Client final : public FileSystem {
   void write_may_continue(HandleId handle, bool may_continue) override {
     handles.write_may_continue(handle, may_continue);
   }
-  Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {},
-                           RequestId request = 0) override {
+  Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted,
+                           RequestId request) override {
     return ops::write(*this, handle, offset, std::move(data), std::move(wanted), request);
   }
-  Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data, RequestId request = 0) override {
+  Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data, RequestId request) override {
     return ops::write_pages(*this, handle, offset, std::move(data), request);
   }
-  Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {}, RequestId request = 0) override {
+  Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted, RequestId request) override {
     return ops::append(*this, handle, std::move(data), std::move(wanted), request);
   }
   Task<Result<void>> change_range(HandleId handle, RangeChange change, uint64_t offset, uint64_t length, bool keep_size,
@@ -169,9 +168,7 @@ class Client final : public FileSystem {
     return ops::copy_range(*this, from, from_offset, to, to_offset, length, std::move(wanted));
   }
   bool has_durable_close() const override { return !master.has_local_names() && view.kernel() != nullptr; }
-  Task<Result<void>> flush(HandleId handle, RequestId request = 0) override {
-    return ops::flush(*this, handle, request);
-  }
+  Task<Result<void>> flush(HandleId handle, RequestId request) override { return ops::flush(*this, handle, request); }
   Task<Result<void>> fsync(HandleId handle, bool data_only, RequestId request) override {
     return ops::fsync(*this, handle, data_only, request);
   }

@@ -14,7 +14,9 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <source_location>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/base/buffer.h"
@@ -31,6 +33,13 @@ class StateMemory;
 // The kernel's number of the request that a call serves; 0: none. If the request comes again after a crash of the
 // mount's process, the call does not repeat its change (Effects).
 using RequestId = uint64_t;
+
+// The default for commands and tests. It does not compile in the kernel's operations, which must name their request:
+// otherwise the call would miss that its program was killed.
+consteval RequestId no_request(std::source_location caller = std::source_location::current()) {
+  if (std::string_view(caller.file_name()).contains("fs/fuse/ops/")) throw "pass the number of the kernel's request";
+  return 0;
+}
 
 // Which reads of a file, directory or symlink update its atime.
 enum class AccessTimeRule : uint8_t {
@@ -254,14 +263,16 @@ class FileSystem {
                                         Caller caller) = 0;
   virtual Task<Result<Entry>> make_directory(InodeId parent, std::string name, uint32_t mode, Caller caller) = 0;
   virtual Task<Result<Entry>> make_symlink(InodeId parent, std::string name, std::string target, Caller caller) = 0;
-  virtual Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name, RequestId request = 0) = 0;
+  virtual Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name,
+                                   RequestId request = no_request()) = 0;
   virtual bool has_trash() const { return false; }  // anywhere in the cluster
-  virtual Task<Result<void>> unlink(InodeId parent, std::string name, Remover by = {}, RequestId request = 0) = 0;
+  virtual Task<Result<void>> unlink(InodeId parent, std::string name, Remover by = {},
+                                    RequestId request = no_request()) = 0;
   virtual Task<Result<void>> remove_directory(InodeId parent, std::string name, Remover by = {},
-                                              RequestId request = 0) = 0;
+                                              RequestId request = no_request()) = 0;
   virtual Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name,
                                     uint32_t flags, Remover by = {},
-                                    RequestId request = 0) = 0;  // flags: RENAME_*
+                                    RequestId request = no_request()) = 0;  // flags: RENAME_*
   // Passes the request of a command to the masters, and returns their answer (fs/fuse/tree_ioctl.h).
   virtual Task<Result<std::string>> command(InodeId directory, User user, uint16_t method, std::string message,
                                             RequestId request);
@@ -302,13 +313,13 @@ class FileSystem {
   virtual Task<Result<std::string>> get_xattr(InodeId inode, std::string name) = 0;
   virtual Task<Result<std::vector<std::string>>> list_xattr(InodeId inode) = 0;
   virtual Task<Result<void>> set_xattr(InodeId inode, std::string name, std::string value, bool create_only,
-                                       bool replace_only, RequestId request = 0) = 0;
+                                       bool replace_only, RequestId request = no_request()) = 0;
   virtual Task<Result<void>> remove_xattr(InodeId inode, std::string name, std::optional<Ownership> owned_by,
-                                          RequestId request = 0) = 0;
+                                          RequestId request = no_request()) = 0;
   // Sets an access control list in the kernel's format; the mode changes with it. To read, list or remove it, use the
   // functions for extended attributes. `clear_set_gid`: the caller is not in the file's group.
   virtual Task<Result<void>> set_acl(InodeId inode, AclKind kind, std::string value, bool clear_set_gid,
-                                     std::optional<Ownership> owned_by, RequestId request = 0);
+                                     std::optional<Ownership> owned_by, RequestId request = no_request());
   virtual Task<Result<StatFsReply>> stat_fs(InodeId inode) = 0;
 
   // File data. Opens are counted per inode. Written data belongs to the inode, errors to its handles: each open handle
@@ -318,11 +329,12 @@ class FileSystem {
     HandleId handle = 0;
     Attributes attributes;
   };
-  virtual Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags, RequestId request = 0) = 0;
+  virtual Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags, RequestId request = no_request()) = 0;
   virtual Result<HandleId> opened_by_create(InodeId inode,
                                             OpenFlagsFs flags) = 0;  // the handle for a file just made by create()
   // Up to `size` bytes; fewer only at the end of the file.
-  virtual Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size, RequestId request = 0) = 0;
+  virtual Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size,
+                                     RequestId request = no_request()) = 0;
   // Puts the block of 1 MiB that contains `offset` into the disk cache. May evict blocks that were last used before
   // `began`.
   virtual Task<Result<Warmed>> warm(HandleId /*handle*/, uint64_t /*offset*/, WallTime /*began*/) {
@@ -335,18 +347,19 @@ class FileSystem {
   // they are not cached, takes the lease that the write needs anyway.
   virtual Task<Result<Attributes>> prepare_write(HandleId handle, StillWanted wanted);
   virtual Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {},
-                                   RequestId request = 0) = 0;
+                                   RequestId request = no_request()) = 0;
   // Call after a successful write() or append(). The kernel splits some calls into several writes. If a later one
   // fails, the program gets only a short count. So if the next write may continue this call, the handle repeats its
   // error.
   virtual void write_may_continue(HandleId /*handle*/, bool /*may_continue*/) {}
   // Writes dirty pages of a mapping at `offset`, whatever the handle's flags are. Must work while KernelCaches
   // invalidates the inode's pages, which waits for these writes.
-  virtual Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data, RequestId request = 0) = 0;
+  virtual Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data,
+                                         RequestId request = no_request()) = 0;
   // Like write(), but at the end that the file has when the write is applied, whatever the handle's flags are. Returns
   // the offset of the data.
   virtual Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {},
-                                        RequestId request = 0) = 0;
+                                        RequestId request = no_request()) = 0;
   // fallocate(2). kAllocate reserves space for [offset, offset + length), or fails with kNoSpace. kPunch makes the
   // range read as zeros and frees its space. kZero makes it read as zeros and reserves it. Unless `keep_size`, the file
   // then extends at least to the end of the range.
@@ -373,9 +386,9 @@ class FileSystem {
   // Whether the flush() of a handle that can write makes the file durable. That holds for a kernel's calls without
   // ClientOptions::names_local. Commands sync their files themselves.
   virtual bool has_durable_close() const { return false; }
-  virtual Task<Result<void>> flush(HandleId handle, RequestId request = 0) = 0;
-  virtual Task<Result<void>> fsync(HandleId handle, bool data_only, RequestId request = 0) = 0;
-  virtual Task<Result<void>> fsync_directory(InodeId directory, RequestId request = 0) = 0;
+  virtual Task<Result<void>> flush(HandleId handle, RequestId request = no_request()) = 0;
+  virtual Task<Result<void>> fsync(HandleId handle, bool data_only, RequestId request = no_request()) = 0;
+  virtual Task<Result<void>> fsync_directory(InodeId directory, RequestId request = no_request()) = 0;
   virtual Task<void> release(HandleId handle) = 0;
   // ---- locks, valid on all mounts (docs/decisions/008-locks.md). `lock.session` is ignored.
   // Sets or releases a lock on a range. On a conflict, fails with kAgain if `wait` is null. Otherwise it waits until

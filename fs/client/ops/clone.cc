@@ -27,13 +27,13 @@ Task<Result<uint64_t>> copy_bytes(Client& client, const Range& from, const Range
   TimePoint until = client.world.clock().now() + kCopyTime;
   while (done < length && client.world.clock().now() < until) {
     auto size = static_cast<uint32_t>(std::min<uint64_t>(length - done, kPieceBytes));
-    Result<Payload> data = co_await read(client, from.handle, from.offset + done, size);
+    Result<Payload> data = co_await read(client, from.handle, from.offset + done, size, 0);
     if (!data) co_return data.error();
     Buffer piece = flatten(*data);
     if (piece.empty()) break;  // the source has become shorter
     uint64_t bytes = piece.size();
     client.handles.write_may_continue(to.handle, true);  // after an error, programs fall back to write(2)
-    Result<void> written = co_await write(client, to.handle, to.offset + done, std::move(piece), to.wanted);
+    Result<void> written = co_await write(client, to.handle, to.offset + done, std::move(piece), to.wanted, 0);
     if (!written) co_return written.error();
     done += bytes;
   }

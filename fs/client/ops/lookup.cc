@@ -110,7 +110,7 @@ Task<Result<Entry>> lookup_again(Client& client, InodeId parent, std::string nam
     bool held = known && known->file && known->file->openable_until != TimePoint{};
     if (held) known->file->openable_until = until;
     if (held || client.looked_up_again >= kOpenableMax) break;
-    Result<FileSystem::Opened> opened = co_await open(client, id, {.no_atime = true});
+    Result<FileSystem::Opened> opened = co_await open(client, id, {.no_atime = true}, 0);
     if (opened) {
       Handles::Handle& handle = *client.handles.find(opened->handle);
       handle.record.erase();  // the kernel does not get it, so a later process would never close it

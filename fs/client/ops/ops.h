@@ -60,7 +60,7 @@ Task<Result<void>> set_xattr(Client& client, SetXattrOp op, RequestId request);
 Task<Result<void>> remove_xattr(Client& client, RemoveXattrOp op, RequestId request);
 
 // open.cc
-Task<Result<FileSystem::Opened>> open(Client& client, InodeId inode, OpenFlagsFs flags, RequestId request = 0);
+Task<Result<FileSystem::Opened>> open(Client& client, InodeId inode, OpenFlagsFs flags, RequestId request);
 // Prepares an open for reading that is likely to follow, so that it needs no request. Leaves a deferred close.
 Task<void> open_early(Client& client, Inode& inode);
 // Reports to the masters that the inode is open here. Until now, only the lease has protected its last name.
@@ -68,7 +68,7 @@ Task<void> tell_open(Client& client, Inode& inode);
 Result<HandleId> opened_by_create(Client& client, InodeId inode, OpenFlagsFs flags);
 Task<void> release(Client& client, HandleId handle);
 // read.cc
-Task<Result<Payload>> read(Client& client, HandleId handle, uint64_t offset, uint32_t size, RequestId request = 0);
+Task<Result<Payload>> read(Client& client, HandleId handle, uint64_t offset, uint32_t size, RequestId request);
 Task<Result<Warmed>> warm(Client& client, HandleId handle, uint64_t offset, WallTime began);
 Task<Result<uint64_t>> seek(Client& client, HandleId handle, uint64_t offset, bool data);
 Task<Result<std::vector<ChunkLocation>>> layout(Client& client, InodeId inode, uint64_t first, uint32_t count);
@@ -76,8 +76,8 @@ Task<Result<FileSystem::ChunkRanges>> data_ranges(Client& client, HandleId handl
 // write.cc
 Task<Result<Attributes>> prepare_write(Client& client, HandleId handle, StillWanted wanted);
 Task<Result<void>> write(Client& client, HandleId handle, uint64_t offset, Buffer data, StillWanted wanted,
-                         RequestId request = 0);
-Task<Result<void>> write_pages(Client& client, HandleId handle, uint64_t offset, Buffer data, RequestId request = 0);
+                         RequestId request);
+Task<Result<void>> write_pages(Client& client, HandleId handle, uint64_t offset, Buffer data, RequestId request);
 Task<Result<uint64_t>> append(Client& client, HandleId handle, Buffer data, StillWanted wanted, RequestId request);
 // allocate.cc
 Task<Result<void>> change_range(Client& client, HandleId handle, FileSystem::RangeChange change, uint64_t offset,
@@ -86,9 +86,9 @@ Task<Result<void>> change_range(Client& client, HandleId handle, FileSystem::Ran
 Task<Result<uint64_t>> copy_range(Client& client, HandleId from, uint64_t from_offset, HandleId to, uint64_t to_offset,
                                   uint64_t length, StillWanted wanted);
 // sync.cc
-Task<Result<void>> flush(Client& client, HandleId handle, RequestId request = 0);
-Task<Result<void>> fsync(Client& client, HandleId handle, bool data_only, RequestId request = 0);
-Task<Result<void>> fsync_directory(Client& client, InodeId directory, RequestId request = 0);
+Task<Result<void>> flush(Client& client, HandleId handle, RequestId request);
+Task<Result<void>> fsync(Client& client, HandleId handle, bool data_only, RequestId request);
+Task<Result<void>> fsync_directory(Client& client, InodeId directory, RequestId request);
 Task<Result<void>> sync_all(Client& client, Deadline deadline);
 Task<void> write_mappings(Client& client);
 Task<Result<void>> sync_mount(Client& client, TimePoint deadline);

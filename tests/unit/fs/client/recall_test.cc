@@ -22,7 +22,7 @@ TEST(Recall, ReleasesTheReadsThatThePreviousOneHeld) {
   const FileSystem::HandleId handle = client.handles.add(inode, {.read = true});
   inode.recalls = std::make_unique<PendingRecalls>();
   inode.file->hold_reads = true;
-  auto read = FileCluster::begin(tasks, client.read(handle, 0, 1));
+  auto read = FileCluster::begin(tasks, client.read(handle, 0, 1, 0));
   cluster.simulator.run_for(1s);
   ASSERT_FALSE(read->has_value());
 
