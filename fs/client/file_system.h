@@ -284,7 +284,7 @@ class FileSystem {
     bool end = false;
     InodeId parent;
     Duration valid_for{};      // of the names, under the directory's lease
-    uint64_t last_cookie = 0;  // entries created later have higher cookies; 0: unknown
+    uint64_t last_cookie = 0;  // entries created later have higher cookies
   };
   virtual Task<Result<Listing>> read_directory(InodeId directory, uint64_t cookie, uint32_t count_max, bool plus) = 0;
 

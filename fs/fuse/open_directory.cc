@@ -26,7 +26,7 @@ const DirectoryPage* OpenDirectory::page(uint64_t cookie, bool plus, TimePoint n
 }
 
 const DirectoryPage& OpenDirectory::store(DirectoryPage page, bool rewound) {
-  if (rewound || !last_cookie_) last_cookie_ = page.last_cookie != 0 ? page.last_cookie : UINT64_MAX;
+  if (rewound || !last_cookie_) last_cookie_ = page.last_cookie;
   cut_off(page);
   next_.reset();
   ahead_ = 0;

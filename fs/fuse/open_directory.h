@@ -42,7 +42,7 @@ struct DirectoryPage {
   bool plus = false;  // with attributes
   TimePoint asked{};
   Moment moment = 0;         // when it was requested: later changes make its entries outdated
-  uint64_t last_cookie = 0;  // the directory's last one at that time; later entries have higher ones; 0: unknown
+  uint64_t last_cookie = 0;  // the directory's last one at that time; later entries have higher ones
   InodeId parent;
   TimePoint valid_until{};  // for names and attributes: later answers have no timeouts
   // Attributes::shown_slot of the snapshots that the directory and its entries are in, by slot.

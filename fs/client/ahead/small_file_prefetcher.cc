@@ -139,7 +139,7 @@ void SmallFilePrefetcher::count_in_directory(const Inode& file) {
   const uint64_t entries = directory->attributes.size;
   // A layout costs a listing about as much as three further entries.
   const uint64_t worth = 2 + 4 * entries / entries_per_round_trip(shared_.master.round_trip());
-  // A listing may not help: older masters send no layouts.
+  // A listing may not help: it has no layouts for files without a lease.
   const bool is_new = state.listed_edition != directory->edition || now >= state.listed_at + kListAgain;
   if (is_new && !file.only_chunk(now) && entries <= kListedEntriesMax && ++state.layouts_asked >= worth &&
       entries > worth) {

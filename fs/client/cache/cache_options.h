@@ -25,7 +25,7 @@ enum class Warmed : uint32_t {
   kPresent = 0,  // the block was cached already, or is a hole
   kFetched = 1,
   kFull = 2,      // the cache has only blocks that were used since the warming began
-  kChanging = 3,  // the file is being written, or the masters are too old
+  kChanging = 3,  // the file is being written
   kNoCache = 4,   // the mount has no cache_dir
   kFailing = 5,   // the cache's disk fails or is slow, or another mount uses the directory
 };

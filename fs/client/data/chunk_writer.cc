@@ -308,7 +308,7 @@ Task<Result<void>> ChunkWriter::catch_up(ServerId server, uint64_t from, Chain c
 Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::optional<Error> error) {
   if (repairing_ || broken_ || chain != this->chain()) co_return;
   repairing_ = true;
-  const std::string reason = error ? error->message() : "";  // masters before 0.5.0 read the code from it
+  const std::string reason = error ? error->message() : "";  // for the logs
   // If one server is full, a slow one may be the only one left with free space.
   lacks_room_ = error && error->code == ErrorCode::kNoSpace;
   for (const ReplicaAddress& replica : grant_.replicas) {

@@ -83,7 +83,6 @@ struct ServerPool::Server {
   bool syncing = false;
   std::deque<PendingWrite> writes;
   bool writing = false;
-  bool takes_many_files = true;  // servers of 0.1.0 do not support this
 };
 
 ServerPool::ServerPool(World& world, Hello hello, uint32_t lanes)
@@ -207,12 +206,7 @@ Future<ReplicaAck> ServerPool::write(const ReplicaAddress& replica, ChunkWriteRe
   Promise<ReplicaAck> promise(world_.executor());
   Future<ReplicaAck> future = promise.future();
   request.sync = true;
-  PendingWrite write{.request = std::move(request), .data = std::move(data), .promise = std::move(promise)};
-  if (!target.takes_many_files) {
-    tasks_.spawn(write_one(target, std::move(write)));
-    return future;
-  }
-  target.writes.push_back(std::move(write));
+  target.writes.push_back({.request = std::move(request), .data = std::move(data), .promise = std::move(promise)});
   if (!std::exchange(target.writing, true)) tasks_.spawn(run_writes(target));
   return future;
 }
@@ -238,31 +232,10 @@ Task<void> ServerPool::run_writes(Server& server) {
     RpcClient::CallOptions options{.deadline = asked + kChunkSyncDeadline, .overtime = &overtime};
     Result<Answer<WriteFilesReply>> answer = silence(server.replica.address);
     if (!server.silent) answer = co_await typed_call(*server.client, std::move(request), options, std::move(data));
-    if (answer.failed_with(ErrorCode::kNotSupported)) {  // a server of 0.1.0
-      slow_.answered(server.replica.address, asked, world_.clock().now(), false);
-      server.takes_many_files = false;
-      for (PendingWrite& write : batch)
-        tasks_.spawn(write_one(server, std::move(write)));
-      continue;
-    }
     note_answer(server.replica, asked, answer.has_value());
     answer_each(batch, std::move(answer), server.replica.address);
   }
   server.writing = false;
-}
-
-Task<void> ServerPool::write_one(Server& server, PendingWrite write) {
-  TimePoint asked = asks(server.replica);
-  auto overtime = while_busy(server.replica.address);
-  RpcClient::CallOptions options{.deadline = asked + kChunkSyncDeadline, .overtime = &overtime};
-  auto answer = co_await typed_call(*server.client, std::move(write.request), options, std::move(write.data));
-  note_answer(server.replica, asked, answer.has_value());
-  if (answer && !answer->reply.acks.empty()) {
-    write.promise.set(std::move(answer->reply.acks.front()));
-  } else {
-    write.promise.set(answer ? Error(ErrorCode::kBadMessage, server.replica.address + ": no reply to a write")
-                             : answer.error());
-  }
 }
 
 void ServerPool::note_answer(const ReplicaAddress& replica, TimePoint asked, bool well, bool alone) {

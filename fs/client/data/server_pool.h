@@ -121,7 +121,6 @@ class ServerPool {
   struct PendingWrite;
   Task<void> run_syncs(Server& server);
   Task<void> run_writes(Server& server);
-  Task<void> write_one(Server& server, PendingWrite write);
   void begin_to_watch();
   Task<void> probe(Server& server);
   Task<void> watch();

@@ -84,7 +84,7 @@ class MasterLink final : public ChunkMaster {
   // `source` is asked when a change begins, while its request is still unanswered.
   void set_origins(std::function<Origin(const MetaOp&, RequestId)> source) { origins_ = std::move(source); }
   Origin origin_of(const MetaOp& op, RequestId request) const { return origins_ ? origins_(op, request) : Origin(); }
-  // Whether this mount may send a journal: all masters support it, and the mount wants it.
+  // Whether this mount may send a journal: the masters accept it, and the mount wants it.
   bool takes_journals() const { return keeps_journal() && takes_journals_; }
   bool has_local_names() const { return options_.names_local; }
   void end_local_names() { options_.names_local = false; }

@@ -13,8 +13,6 @@ namespace cairn {
 namespace {
 constexpr Duration kOrderWait = std::chrono::seconds(20);
 constexpr Duration kOrderAgain = std::chrono::milliseconds(50);  // after a failure
-constexpr Duration kOldMastersPause = std::chrono::seconds(30);  // they do not know orders
-constexpr Duration kOldMastersLook = std::chrono::milliseconds(500);
 constexpr int kFreezeRounds = 8;
 constexpr Duration kFreezeFollows = std::chrono::seconds(2);  // after a flush; otherwise writers speed up again
 
@@ -100,10 +98,6 @@ Task<void> OrderTaker::take_forever() {
     if (order) hear(*order);
     if (order || order.failed_with(ErrorCode::kTimeout)) continue;
     Result<void> slept = co_await tasks_.sleep_for(kOrderAgain);
-    const uint64_t term = master_.term();
-    const TimePoint until = clock.now() + kOldMastersPause;
-    while (slept && order.failed_with(ErrorCode::kNotSupported) && term == master_.term() && clock.now() < until)
-      slept = co_await tasks_.sleep_for(kOldMastersLook);
     if (!slept) co_return;
   }
 }

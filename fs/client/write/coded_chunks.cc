@@ -44,7 +44,7 @@ Task<Result<void>> CodedChunks::decode_chunk(uint64_t index, TimePoint began, Re
     if (reply && !reply->under_way) co_return Result<void>();
     if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled);
     if (reply) continue;
-    // Other errors are left to the write: the file is gone, the mount may not write it, or the leader runs 0.4.0.
+    // Other errors are left to the write: the file is gone, or the mount may not write it.
     if (!is_temporary(reply.code()) && reply.code() != ErrorCode::kNoSpace) co_return Result<void>();
     if (reply.code() != ErrorCode::kTooFewReplicas) co_return reply.error();
     const Result<void> slept = co_await wait.pause_after(reply.error(), tasks_);

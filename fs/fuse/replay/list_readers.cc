@@ -124,7 +124,6 @@ Task<void> ListReaders::find_lists() {
     if (found) take_lists(*found);
     if (!found && is_refusal(found.code()))
       complain("this client's exports hide the lists of changes below its root: mount the directory of a list");
-    if (found.failed_with(ErrorCode::kNotSupported)) complain("the leading master runs an older version than 0.6.0");
     (void)co_await tasks_.sleep_for(kFindListsPause);
   }
 }

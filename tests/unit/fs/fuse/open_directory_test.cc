@@ -20,6 +20,7 @@ class OpenDirectoryTest : public ::testing::Test {
   // A page that is requested now.
   DirectoryPage page_of(uint64_t after, std::vector<uint64_t> cookies, bool end, bool plus = true) {
     DirectoryPage page{.after = after, .end = end, .plus = plus, .asked = now_, .moment = inodes_.moment()};
+    page.last_cookie = UINT64_MAX;
     for (uint64_t cookie : cookies)
       page.entries.push_back({.name = std::to_string(cookie), .inode = InodeId(cookie), .cookie = cookie});
     return page;
@@ -119,12 +120,6 @@ TEST_F(OpenDirectoryTest, WhatIsReadAheadEndsThereToo) {
   ASSERT_NE(nullptr, next);
   EXPECT_EQ(1u, next->entries.size());
   EXPECT_TRUE(next->end);
-}
-
-TEST_F(OpenDirectoryTest, AMasterThatDoesNotSayWhereADirectoryEndsIsBelieved) {
-  const DirectoryPage& page = open_.store(page_of(0, {11, 15}, false), true);
-  EXPECT_EQ(2u, page.entries.size());
-  EXPECT_FALSE(page.end);
 }
 
 TEST_F(OpenDirectoryTest, APageWhoseDirectoryChangesIsGivenForAMomentAndNotBelieved) {

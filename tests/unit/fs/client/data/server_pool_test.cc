@@ -17,23 +17,14 @@ const ReplicaAddress kServer{ServerId(1), "tcp:c:9410"};
 
 // Records what the server receives. Outlives the server's process.
 struct Seen {
-  bool older = false;  // does not support writes to several files in one message
   int together = 0;
-  int alone = 0;
   std::string bytes;  // in the order of the writes
 };
 
 struct FakeServer {
   FakeServer(World& world, Seen& seen_in) : seen(seen_in), rpc(world, {.hello = {.program = "fake"}}) {
-    add_handler(rpc, this, &FakeServer::write);
-    if (!seen.older) add_handler(rpc, this, &FakeServer::write_files);
+    add_handler(rpc, this, &FakeServer::write_files);
     EXPECT_TRUE(rpc.listen(*parse_address(kServer.address)));
-  }
-  Task<Result<ChunkWriteReply>> write(ChunkWriteRequest request, RpcRequest raw) {
-    ++seen.alone;
-    seen.bytes += raw.payload.view();
-    EXPECT_TRUE(request.sync);
-    co_return ChunkWriteReply{.acks = {{.server = kServer.server, .sequence = request.sequence}}};
   }
   Task<Result<WriteFilesReply>> write_files(WriteFilesRequest request, RpcRequest raw) {
     ++seen.together;
@@ -91,18 +82,9 @@ TEST_F(ServerPoolTest, SmallWritesOfManyFilesAreOneMessage) {
   start();
   EXPECT_EQ(10, write(0, 10));
   EXPECT_EQ(1, seen_.together);
-  EXPECT_EQ(0, seen_.alone);
   EXPECT_EQ("0123456789", seen_.bytes);
   EXPECT_EQ(600, write(1000, 600));  // more than fit into one message
   EXPECT_EQ(4, seen_.together);
-}
-
-TEST_F(ServerPoolTest, AnOlderServerGetsThemOneByOne) {
-  seen_.older = true;
-  start();
-  EXPECT_EQ(10, write(0, 10));
-  EXPECT_EQ(10, write(10, 10));
-  EXPECT_EQ(20, seen_.alone);
 }
 
 TEST_F(ServerPoolTest, ALateReadDoesNotCostNewChunksACopy) {

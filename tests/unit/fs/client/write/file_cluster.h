@@ -52,6 +52,7 @@ class Master {
     add_handler(rpc_, this, &Master::open_session);
     add_handler(rpc_, this, &Master::renew);
     add_handler(rpc_, this, &Master::take_recalls);
+    add_handler(rpc_, this, &Master::take_order);
     add_handler(rpc_, this, &Master::mutate);
     add_handler(rpc_, this, &Master::lease);
     add_handler(rpc_, this, &Master::open_chunk);
@@ -96,6 +97,11 @@ class Master {
     Condition never(world_.executor());
     (void)co_await never.wait_until(world_.clock(), world_.clock().now() + 10s);
     co_return TakeRecallsReply{.term = 1, .recalls = {}};
+  }
+  Task<Result<Order>> take_order(TakeOrderRequest, RpcRequest) {
+    Condition never(world_.executor());
+    (void)co_await never.wait_until(world_.clock(), world_.clock().now() + 10s);
+    co_return Order();
   }
   Task<Result<MutationReply>> mutate(MutateRequest request, RpcRequest) {
     MutationReply reply;

@@ -3,7 +3,7 @@
 #include <optional>
 #include <unistd.h>
 
-#include "common/base/error_from_text.h"
+#include "common/base/error_detail.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "fs/fuse/caches/kernel_inodes.h"
 
@@ -191,11 +191,11 @@ TEST_F(KernelInodeTest, KnowsWhatWasAskedBeforeAChange) {
   EXPECT_TRUE(inodes_.get(kOther)->names_changed_since(before));
 }
 
-TEST_F(KernelInodeTest, ADirectoryThatAnOlderMasterHidesWasNotRemoved) {
+TEST_F(KernelInodeTest, ADirectoryThatAnExportHidesWasNotRemoved) {
   const InodeRef directory = tell({.inode = kOther, .type = FileType::kDirectory, .nlink = 2});
-  const auto stale = static_cast<uint16_t>(ErrorCode::kStale);
-  EXPECT_TRUE(directory->was_removed(error_from_text(stale, "")));
-  EXPECT_FALSE(directory->was_removed(error_from_text(stale, "inode 3 is not in an export for this client")));
+  const Error stale(ErrorCode::kStale);
+  EXPECT_TRUE(directory->was_removed(stale));
+  EXPECT_FALSE(directory->was_removed(with_detail(stale, NotExported{})));
 }
 
 TEST_F(KernelInodeTest, ARemovedDirectoryIsAsItWasLessItsLinks) {
