@@ -120,8 +120,6 @@ class KernelChannel final : public KernelNotifications {
   std::string about(int thread, const char* file) const { return device_->about(thread, file); }
   // See KernelDevice::system_call().
   Task<Result<std::string>> system_call(int thread) const { return device_->system_call(thread); }
-  // See KernelDevice::has_writable().
-  Task<Result<bool>> has_writable(int thread, uint64_t inode) const { return device_->has_writable(thread, inode); }
 
  private:
   static ssize_t read_hook(int fd, void* buffer, size_t size, void* userdata);

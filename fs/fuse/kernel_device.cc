@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "fs/fuse/callers/proc_file.h"
-#include "fs/fuse/kernel_mount.h"
 
 namespace cairn {
 
@@ -33,10 +32,6 @@ bool KernelDevice::awaits(uint64_t request) {
   const iovec piece{&head, sizeof head};
   const ssize_t sent = send(&piece, 1);
   return sent >= 0 || sent == -EINVAL;
-}
-
-Task<Result<bool>> KernelDevice::has_writable(int, uint64_t) {
-  co_return Error(ErrorCode::kNotSupported);
 }
 
 DeviceFile::DeviceFile(World& world, int fd, LoopWatch& watch)
@@ -105,12 +100,6 @@ std::string DeviceFile::about(int thread, const char* file) {
 Task<Result<std::string>> DeviceFile::system_call(int thread) {
   if (!proc_pool_) proc_pool_ = world_.make_pool("fuse-proc", 1);
   return proc_pool_->run([thread]() -> Result<std::string> { return read_proc(thread, "syscall"); });
-}
-
-Task<Result<bool>> DeviceFile::has_writable(int thread, uint64_t inode) {
-  if (!proc_pool_) proc_pool_ = world_.make_pool("fuse-proc", 1);
-  return proc_pool_->run(
-      [thread, device = device_number_, inode] { return is_open_on_writable_mount(thread, device, inode); });
 }
 
 }  // namespace cairn

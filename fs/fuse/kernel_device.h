@@ -56,8 +56,6 @@ class KernelDevice {
   // Reads /proc/THREAD/syscall; empty if that is not allowed. On old kernels, this waits until an execve() of the
   // thread has ended, so the thread's answer must not wait for it without a limit.
   virtual Task<Result<std::string>> system_call(int /*thread*/) { co_return std::string(); }
-  // See is_open_on_writable_mount().
-  virtual Task<Result<bool>> has_writable(int thread, uint64_t inode);
 };
 
 // The device file. Notifications run on its own thread pool.
@@ -68,8 +66,6 @@ class DeviceFile final : public KernelDevice {
   DeviceFile(World& world, int fd, LoopWatch& watch);
   // Makes reads non-blocking.
   Result<void> prepare();
-  // The mount's device number. Set it before the first request.
-  void set_device_number(uint32_t number) { device_number_ = number; }
 
   ssize_t receive(iovec* pieces, int count) override;
   ssize_t receive_from_thread(iovec* pieces, int count) override;
@@ -80,14 +76,12 @@ class DeviceFile final : public KernelDevice {
   void sent_from_thread(uint64_t request) override;
   Task<int> notify(std::string message, std::shared_ptr<std::atomic<bool>> begun) override;
   std::string about(int thread, const char* file) override;
-  Task<Result<bool>> has_writable(int thread, uint64_t inode) override;
   Task<Result<std::string>> system_call(int thread) override;
 
  private:
   World& world_;
   const Clock& clock_;
   int fd_;
-  uint32_t device_number_ = 0;
   LoopWatch& watch_;
   std::unique_ptr<BlockingPool> pool_;
   std::unique_ptr<BlockingPool> proc_pool_;  // for files in /proc that may block; created on first use

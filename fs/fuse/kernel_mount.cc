@@ -5,7 +5,6 @@
 #include <charconv>
 #include <csignal>
 #include <fcntl.h>
-#include <filesystem>
 #include <fmt/format.h>
 #include <poll.h>
 #include <ranges>
@@ -61,25 +60,6 @@ uint32_t user_of(std::string_view options) {
   return at == options.npos ? 0 : leading_number<uint32_t>(options.substr(at + kUser.size()));
 }
 
-struct DescriptorInfo {
-  std::optional<int> mount;
-  std::optional<uint64_t> inode;  // since Linux 5.14
-};
-
-// fdinfo has lines like "mnt_id:\t30".
-DescriptorInfo descriptor_info(int thread, const std::string& fd) {
-  const std::string text = read_proc(thread, ("fdinfo/" + fd).c_str());
-  const auto value = [&text](std::string_view name) -> std::optional<std::string_view> {
-    const size_t at = text.find(name);
-    if (at == std::string::npos) return std::nullopt;
-    return std::string_view(text).substr(at + name.size());
-  };
-  DescriptorInfo info;
-  if (const auto mount = value("\nmnt_id:\t")) info.mount = leading_number<int>(*mount);
-  if (const auto inode = value("\nino:\t")) info.inode = leading_number<uint64_t>(*inode);
-  return info;
-}
-
 }  // namespace
 
 std::string device_text(uint32_t device_number) {
@@ -123,29 +103,19 @@ std::string masters_of_source(std::string_view source) {
   return source.starts_with(kSourcePrefix) ? std::string(source.substr(kSourcePrefix.size())) : std::string();
 }
 
+// fdinfo has a line like "mnt_id:\t30".
 std::optional<int> mount_id(int fd) {
-  return descriptor_info(0, std::to_string(fd)).mount;
+  constexpr std::string_view kName = "\nmnt_id:\t";
+  const std::string text = read_proc(0, fmt::format("fdinfo/{}", fd).c_str());
+  const size_t at = text.find(kName);
+  if (at == text.npos) return std::nullopt;
+  return leading_number<int>(std::string_view(text).substr(at + kName.size()));
 }
 
 std::optional<KernelMount> mount_of_descriptor(int fd) {
   const std::vector<KernelMount> mounts = kernel_mounts();
   const auto found = std::ranges::find(mounts, mount_id(fd).value_or(-1), &KernelMount::id);
   return found == mounts.end() ? std::nullopt : std::optional(*found);
-}
-
-Result<bool> is_open_on_writable_mount(int thread, uint32_t device_number, uint64_t inode) {
-  const std::vector<KernelMount> mounts = parse_mountinfo(read_proc(thread, "mountinfo"));
-  Result<bool> writable = Error(ErrorCode::kNotFound);
-  std::error_code failed;
-  for (std::filesystem::directory_iterator fd(fmt::format("/proc/{}/fdinfo", thread), failed), end;
-       !failed && fd != end; fd.increment(failed)) {
-    const DescriptorInfo file = descriptor_info(thread, fd->path().filename());
-    const auto mount = std::ranges::find(mounts, file.mount.value_or(-1), &KernelMount::id);
-    if (file.inode != inode || mount == mounts.end() || mount->device_number != device_number) continue;
-    if (mount->read_only) writable = false;
-    if (!mount->read_only && !mount->idmapped) return true;
-  }
-  return writable;
 }
 
 std::string request_timeout_warning(std::string_view max, std::string_view by_default) {

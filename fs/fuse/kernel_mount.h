@@ -53,10 +53,6 @@ std::string masters_of_source(std::string_view source);
 std::optional<int> mount_id(int fd);
 // The mount through which this process has opened `fd`; none if it is not in the list.
 std::optional<KernelMount> mount_of_descriptor(int fd);
-// Whether a thread has the file with this st_ino open on a writable mount of the device (true), or only on read-only
-// ones (false). Fails if /proc shows neither. A writable idmapped mount does not count: the thread is another user
-// there. May block as long as that thread does.
-Result<bool> is_open_on_writable_mount(int thread, uint32_t device_number, uint64_t inode);
 
 // Returns a warning for the user who mounts if this machine limits how long a FUSE request may take; otherwise nothing.
 // Administrators can set such a limit since Linux 6.15, and the kernel ends a mount that exceeds it. The arguments are

@@ -34,7 +34,6 @@ inline constexpr unsigned kSyncTreeIoctl = _IO('C', 0xa3);
 // On a file. Succeeds only if the latest copy_file_range(2) into it shared all data, and so was atomic.
 inline constexpr unsigned kWasSharedIoctl = _IO('C', 0xa4);
 
-// Commands of release 0.3.0 send zeros.
 struct ProofTicket {
   uint64_t number = 0;  // random
   uint64_t proofs = 0;  // how many the mount has accepted

@@ -134,7 +134,6 @@ Result<void> FuseSession::begin_serving() {
   if (own == mounts.rend()) return Error(ErrorCode::kIo, options_.mountpoint + " was unmounted immediately");
   connection_ = KernelConnection(own->device_number, options_.mountpoint);
   device_ = std::make_unique<DeviceFile>(world_, device(), loop_);
-  device_->set_device_number(own->device_number);
   if (replayer_) replayer_->set_device_number(own->device_number);
   Result<void> attached = device_->prepare();
   if (attached) attached = server_.attach(*device_, device());
@@ -147,7 +146,6 @@ Result<void> FuseSession::take_over(const Succession& succession, std::unique_pt
   const MountFiles& files = succession.files;
   connection_ = KernelConnection(files.device_number, options_.mountpoint, files.control);
   device_ = std::move(device);
-  device_->set_device_number(files.device_number);
   if (replayer_) replayer_->set_device_number(files.device_number);
   KeptRequests::Blame blame = KeptRequests::Blame::kNone;
   if (succession.own_fault)

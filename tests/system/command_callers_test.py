@@ -4,7 +4,6 @@ mount whose process has its own PID namespace."""
 import contextlib
 import fcntl
 import os
-import re
 import struct
 import subprocess
 
@@ -35,7 +34,7 @@ def mounted(place, *words):
 
 
 def change_without_proofs(directory):
-    """Sends an empty change without a ticket (fs/fuse/tree_ioctl.h). Returns the text of its error."""
+    """Sends an empty change without proofs (fs/fuse/tree_ioctl.h). Returns the text of its error."""
     mutate, size = 4, 16_376
     exchange = bytearray(struct.pack("H", mutate).ljust(size, b"\0"))
     fd = os.open(directory, os.O_RDONLY)
@@ -57,7 +56,11 @@ def a_read_only_bind_mount_refuses_changes(cluster):
                       ["quota", "set", view, "--files", "9"]):
             refused("read-only", *words)
         assert len(trash_paths(view)) == 2 and snapshot_names(view) == ["backup"]
-        assert re.search("read-only|cannot tell", change_without_proofs(view))
+        os.seteuid(ALICE)
+        try:
+            assert "cannot tell whether you may change" in change_without_proofs(view)
+        finally:
+            os.seteuid(0)
 
 
 def the_trash_does_not_open_closed_directories(cluster):

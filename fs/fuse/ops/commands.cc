@@ -72,18 +72,6 @@ std::vector<InodeId> changed_directories(InodeId directory, uint16_t method, con
   return {directory};
 }
 
-// Commands of release 0.3.0 give no proofs, but have these directories open.
-Task<Result<void>> check_descriptors(Mount& mount, int thread, std::vector<InodeId> directories) {
-  for (InodeId directory : directories) {
-    Result<bool> writable = co_await mount.channel.has_writable(thread, to_stat({.inode = directory}).st_ino);
-    if (writable && !*writable) co_return Error(ErrorCode::kReadOnly, "the mount is read-only");
-    // With this capability, the caller could make any mount writable.
-    if (!writable && !mount.callers.has_capability(thread, CAP_SYS_ADMIN))
-      co_return lacks_proof("whether you may change this directory");
-  }
-  co_return Result<void>();
-}
-
 Task<Result<std::string>> run_command(Mount& mount, InodeId directory, Caller caller, CommandProofs::Proven proven,
                                       uint16_t method, std::string message) {
   User user = user_of(mount, caller, proven);
@@ -98,8 +86,9 @@ Task<Result<std::string>> run_command(Mount& mount, InodeId directory, Caller ca
     if (needs_user && user.uid == kUnknownUser) co_return lacks_proof("which user you are");
     for (InodeId writable : proven.writable)
       std::erase(changed, writable);
-    Result<void> allowed = co_await check_descriptors(mount, static_cast<int>(caller.pid), std::move(changed));
-    if (!allowed) co_return allowed.error();
+    // With this capability, the caller could make any mount writable.
+    if (!changed.empty() && !mount.callers.has_capability(static_cast<int>(caller.pid), CAP_SYS_ADMIN))
+      co_return lacks_proof("whether you may change this directory");
   }
   if (asks_for_path(method, message)) co_return Error(ErrorCode::kPermission, "only the mount may ask for paths");
   if (method == Method<ReadChangesRequest>::kId) {
@@ -151,8 +140,6 @@ Task<void> command(Mount& mount, Reply reply, InodeId directory, Caller caller, 
   ProofTicket ticket;
   std::string message(io->bytes.data(), std::min<size_t>(io->length, io->bytes.size() - sizeof ticket));
   std::memcpy(&ticket, io->bytes.data() + message.size(), sizeof ticket);
-  // Without proofs, only /proc can tell whether root is an administrator.
-  if (ticket.number == 0 && caller.uid == 0) caller.uid = kUnknownUser;
   const std::optional<CommandProofs::Proven> proven = mount.proofs.take(ticket, caller);
   if (!proven && !mount.file_system.began_earlier(caller.request)) {
     reply.error(kProofsLost);
