@@ -147,8 +147,6 @@ cairn_test_program(cairn_sim SOURCES sim_main.cc
 cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 60 LONG 240 ARGS --masters 1)
 # With copies between files.
 cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 LONG 20 ARGS --copies)
-# After an upgrade, before 'cairn cluster finalize'.
-cairn_seeds_test(sim_unfinalized_seeds PROGRAM cairn_sim SEED 7006 COUNT 20 ARGS --copies --unfinalized)
 # With one, three and five masters.
 cairn_seeds_test(sim_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 12 LONG 188)
 # Only trouble that passes.

@@ -173,7 +173,6 @@ bool KernelRun::start_witness(size_t mount, Duration silence) {
                                  .holder = cluster_.kernel_node(mount),
                                  .rival = cluster_.kernel_node((mount + 1) % cluster_.mounts()),
                                  .seed = static_cast<uint64_t>(silence.count()),
-                                 .sessions_lapse = !options_.unfinalized,
                                  .silence = silence,
                                  .replace_process = [this, mount] { mounted_[mount].must_die = true; },
                                  .count = count,

@@ -32,7 +32,6 @@ constexpr Duration kFreedWithin = 60s;   // files without a name: the session of
 
 SimClusterOptions kernel_cluster_options(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster;
-  cluster.master.begin_finalized = !options.unfinalized;
   cluster.master.footprints = footprints_of(seed, options);
   cluster.server.store.hard_disk = has_hard_disks(seed);
   maybe_compress(seed, cluster.server.store);

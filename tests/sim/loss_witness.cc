@@ -137,11 +137,10 @@ Task<int> LossWitness::change(uint64_t how) {
 Task<void> LossWitness::check_changes() {
   if (!is_taken_) co_return;
   bool is_reported = false;
-  for (int call = 0; call < kCallsWithoutLock && (parts_.sessions_lapse || !is_reported); ++call) {
+  for (int call = 0; call < kCallsWithoutLock; ++call) {
     co_await pause();
     const uint64_t how = random_->below(kWitnessChanges.size() + 1);
     if (how < kWitnessChanges.size()) {
-      if (!parts_.sessions_lapse && how >= kReportingChanges) continue;
       const int error = co_await change(how);
       if (error == 0)
         parts_.fail(std::string(kWitnessChanges.at(how)) + " succeeds without the lock of " + locked_path_);

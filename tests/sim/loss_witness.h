@@ -23,7 +23,6 @@ class LossWitness {
     SimNode& holder;
     SimNode& rival;
     uint64_t seed = 0;  // also names its files
-    bool sessions_lapse = true;
     Duration silence{};                             // begins when is_ready()
     std::function<void()> replace_process;          // of the holder's mount, soon; or does nothing
     std::function<void(const std::string&)> count;  // notes an event

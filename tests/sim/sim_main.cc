@@ -47,7 +47,6 @@ struct Arguments {
   bool restarts = false;
   bool elections = false;
   bool hard = false;
-  bool unfinalized = false;
   double bound = 0;
 };
 
@@ -86,7 +85,6 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
         result.faults, result.errors, seconds(result.longest), seconds(result.simulated), result.events,
         result.trace_hash);
   }
-  if (!ok && arguments.unfinalized) result.failure += " (add --unfinalized to the command below)";
   if (!ok && arguments.survival) {
     fmt::print("  {}\n  again: cairn_sim --survival {}--seed {} --masters {} --steps {} --story\n", result.failure,
                arguments.has_operator ? "--operator " : "", seed, result.masters, options.operations);
@@ -161,7 +159,6 @@ int run(int argc, char** argv) {
   app.add_flag("--changes", arguments.changes, "Keep a list of changes, and compare it with the tree");
   app.add_flag("--inotify", arguments.inotify, "With --kernel: like --changes, and mounts replay them as events");
   app.add_flag("--copies", arguments.copies, "Also copy files to one another, without moving data");
-  app.add_flag("--unfinalized", arguments.unfinalized, "Keep the rules of the previous release, as after an upgrade");
   app.add_flag("--story", arguments.story, "Print each operation and fault, and what the programs log");
   app.add_flag("--trace", arguments.events, "Print each event of the simulator");
   app.add_flag("--twice", arguments.twice, "Run each seed twice; both must have the same trace");
@@ -184,7 +181,6 @@ int run(int argc, char** argv) {
   options.restarts = arguments.restarts;
   options.elections = arguments.elections;
   options.hard = arguments.hard;
-  options.unfinalized = arguments.unfinalized;
   options.bound = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(arguments.bound));
   if (arguments.story || arguments.events) {
     start_logging("cairn_sim", LogLevel::kInfo);

@@ -96,7 +96,6 @@ class TreeRun {
 
   static SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
     SimClusterOptions cluster;
-    cluster.master.begin_finalized = !options.unfinalized;
     cluster.master.footprints = footprints_of(seed, options);
     cluster.server.store.hard_disk = has_hard_disks(seed);
     maybe_compress(seed, cluster.server.store);

@@ -24,7 +24,6 @@ constexpr Duration kChangeEnds = 120s;  // without other faults
 
 SimClusterOptions cluster_for_faults(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster;
-  cluster.master.begin_finalized = !options.unfinalized;
   cluster.master.footprints = footprints_of(seed, options);
   const std::unique_ptr<Random> random = make_seeded_random(seed ^ 0x5eed);
   cluster.mounts = 1 + random->below(2);

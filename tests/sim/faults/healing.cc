@@ -48,7 +48,7 @@ std::string ask_for_unhealed(SimCluster& cluster) {
 
 std::string find_unhealed(SimCluster& cluster, const StatusReply& status, size_t directories,
                           const std::set<WarningCode>& explained) {
-  std::vector<Warning> warnings = warnings_of(status);
+  std::vector<Warning> warnings = status.coded_warnings;
   for (const size_t master : cluster.wanted_masters()) {
     const Result<MasterStatusReply> own = ask_master(cluster, master, MasterStatusRequest{});
     if (!own) return cluster.master(master).name() + ": " + own.error().message();

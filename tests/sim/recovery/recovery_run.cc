@@ -20,7 +20,6 @@ SimClusterOptions draw_cluster(uint64_t seed, const WorkloadOptions& options) {
   const std::unique_ptr<Random> random = make_seeded_random(seed ^ 0x5eed);
   SimClusterOptions cluster{.masters = 1, .chunkservers = 4 + random->below(3), .mounts = Users::kMounts};
   if (options.events) cluster.simulator.trace = options.story;
-  cluster.master.begin_finalized = !options.unfinalized;
   code_quickly(cluster);
   cluster.client.clone_min_bytes = 1;
   // Waiting costs most of the events.

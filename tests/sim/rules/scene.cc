@@ -13,7 +13,6 @@ namespace cairn::rule_sim {
 namespace {
 SimClusterOptions scene_options(uint64_t seed, const WorkloadOptions& options, Random& random) {
   SimClusterOptions cluster;
-  cluster.master.begin_finalized = !options.unfinalized;
   cluster.master.footprints = footprints_of(seed, options);
   cluster.server.store.hard_disk = has_hard_disks(seed);
   // Three masters take three times as long.

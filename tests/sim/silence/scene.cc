@@ -51,7 +51,6 @@ SimClusterOptions Scene::cluster_options(uint64_t seed) {
   all.master.footprints = footprints_of(seed, options);
   const size_t masters = random->chance(1, 3) ? 3 : 1;
   all.masters = options.masters != 0 ? options.masters : masters;
-  all.master.begin_finalized = !options.unfinalized;
   all.master.session_time = kSessionTime;
   all.master.session_grace = grace;
   all.simulator.latency_max = 100us + some(4ms);
@@ -195,7 +194,6 @@ void Scene::begin_silence(size_t index, Silence kind) {
   mount.is_silent = true;
   mount.silent_since = now();
   mount.returned_at = mount.has_time_since = kNever;
-  if (options.unfinalized) mount.may_lose = true;
   if (kind == Silence::kStop) return node.pause();
   for (size_t i = 0; i < cluster.masters(); ++i) {
     if (kind != Silence::kDeaf) simulator.block_one_way(node, cluster.master(i));

@@ -42,7 +42,7 @@ class SilenceRun {
     if (scene_.ok()) start_programs();
     for (uint32_t step = 0; step < scene_.options.operations && scene_.ok(); step += kStepsPerRound) {
       begin_round();
-      const bool is_total = random_.chance(1, 4) && scene_.grace > 5min && !scene_.options.unfinalized;
+      const bool is_total = random_.chance(1, 4) && scene_.grace > 5min;
       if (scene_.options.faults != 0 && scene_.ok()) is_total ? silence_all() : silence_some();
       end_round();
     }

@@ -13,7 +13,6 @@ SimClusterOptions draw_cluster(Random& random, const WorkloadOptions& options, c
   SimClusterOptions cluster{.masters = random.chance(2, 3) ? 1u : 3u, .chunkservers = 0, .mounts = UserFiles::kMounts};
   if (options.masters != 0) cluster.masters = options.masters;
   if (options.events) cluster.simulator.trace = options.story;
-  cluster.master.begin_finalized = !options.unfinalized;
   code_quickly(cluster);
   cluster.master.default_min_copies = settings.default_min_copies;
   // Waiting costs most of the events, above all with three masters.
