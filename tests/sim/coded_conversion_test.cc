@@ -166,12 +166,15 @@ TEST_F(Conversion, GivesWayToAWriter) {
 TEST_F(Conversion, KeepsTheCopiesWhileADiskIsFull) {
   start(quickly(3));
   make("f");
-  slow_down();
   set_cold_goal("f");
   ASSERT_TRUE(cluster().simulator().run_until([&] { return is_begun(); }, 1min));
   MemoryDisk& disk = cluster().server(0).memory_disk();
   const DiskSpace space = disk.space("/").value();
   disk.set_capacity(space.total_bytes - space.free_bytes + 100 * kKiB);
+  // Delays the orders until the server has measured its disk. Before that, the parts would fit into its open segment.
+  const auto usual = std::exchange(cluster().server(0).downlink().bytes_per_second, 200);
+  pass(1500ms);
+  cluster().server(0).downlink().bytes_per_second = usual;
   pass(1min);
   EXPECT_TRUE(all_are(ColdForm::kWaiting) && is_tidy());
   EXPECT_THAT(warnings(), HasSubstr("cold data stays in copies"));
