@@ -81,19 +81,6 @@ Task<void> PlayedServer::register_once(RpcClient* master) {
   if (!answer) co_return;
   leader_ = master;
   proof_ = answer->reply.proof;
-  if (!answer->reply.lists_chunks) tasks_.spawn(report(master));
-}
-
-// Masters up to 0.3.0 do not ask for the chunks.
-Task<void> PlayedServer::report(RpcClient* master) {
-  ChunkId after;
-  for (bool last = false; !last && leader_ == master;) {
-    ChunkReportRequest page{.server = id_, .incarnation = incarnation_, .first = !after, .chunks = page_after(after)};
-    last = page.last = page.chunks.size() < kPageChunks;
-    if (!last) after = page.chunks.back().chunk;
-    const auto answer = co_await typed_call(*master, std::move(page), soon());
-    if (!answer) forget(master);
-  }
 }
 
 Task<void> PlayedServer::beat(RpcClient* master, std::vector<ChunkId> bad) {

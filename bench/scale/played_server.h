@@ -31,7 +31,6 @@ class PlayedServer {
  private:
   Task<void> serve(RpcClient* master);
   Task<void> register_once(RpcClient* master);
-  Task<void> report(RpcClient* master);
   Task<void> beat(RpcClient* master, std::vector<ChunkId> bad);
   void forget(const RpcClient* master);  // no effect unless it is the leader
   SpaceReport space() const;

@@ -52,7 +52,6 @@ const Detail* detail_of(const Error& error) {
   return detail ? std::get_if<Detail>(&detail->value) : nullptr;
 }
 
-// Programs before 0.5.0 read the leader from the context: "id address term".
 inline Error other_master_leads(MasterId master, const std::string& address, uint64_t term) {
   return with_detail({ErrorCode::kNotLeader, to_string(master) + " " + address + " " + std::to_string(term)},
                      OtherLeader{.master = master, .address = address, .term = term});

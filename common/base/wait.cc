@@ -21,7 +21,7 @@ constexpr auto kWaitWords = std::to_array<WaitWords>({
     {.name = "other", .text = "other"},
     {.name = "network", .text = "network"},
     {.name = "server", .text = "processing"},
-    {.name = "not_reported", .text = "details not reported"},
+    {.name = "other", .text = "other"},  // the number 3 is unused
     {.name = "no_answer", .text = "no answer"},
     {.name = "disk_queue", .text = "queue of disk"},
     {.name = "disk", .text = "disk"},

@@ -10,11 +10,10 @@ namespace cairn {
 
 // These numbers are sent. Receivers show unknown ones as kOther.
 enum class WaitKind : uint8_t {
-  kOther,        // the program's own work, pauses before retries, and waits that are forgotten
-  kNetwork,      // includes connecting
-  kServer,       // the server's own work and queues
-  kNotReported,  // network and server together, because the server has an earlier version
-  kNoAnswer,     // an attempt that failed
+  kOther,         // the program's own work, pauses before retries, and waits that are forgotten
+  kNetwork,       // includes connecting
+  kServer,        // the server's own work and queues
+  kNoAnswer = 4,  // an attempt that failed
   kDiskQueue,
   kDisk,
   kLog,      // until a majority of the masters has synced a change

@@ -39,7 +39,7 @@ class BusyServers {
   // Waits for the first answer, unless a recent question has ended.
   Task<void> wait_for_answer(std::string address);
 
-  // No value: the server has not answered quickly in the last second, or is older than 0.5.0.
+  // No value: the server has not answered quickly in the last second.
   std::optional<Diagnosis> diagnosis(const std::string& address) const;
   bool is_busy(const std::string& address) const { return diagnosis(address) == Diagnosis::kBusy; }
   // Stricter, for a read that can use another replica: the server must not pause, and flash has no idle neighbor.

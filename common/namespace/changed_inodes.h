@@ -16,7 +16,7 @@
 
 namespace cairn {
 
-// In place of the newer snapshot's epoch: the directory itself. Masters of 0.5.0 answer kStale.
+// In place of the newer snapshot's epoch: the directory itself.
 inline constexpr uint64_t kLiveEpoch = UINT64_MAX;
 
 // Inodes are given as snapshot_file().

@@ -73,15 +73,14 @@ std::string lock_time_words(uint64_t ms) {
   return std::to_string((ms + 999) / 1000) + " s";
 }
 
-Result<void> check_lock_length(uint64_t lock_ms, std::optional<uint64_t> max_ms) {
-  if (lock_ms <= max_ms.value_or(0)) return {};
-  if (!max_ms) return Error(ErrorCode::kNotSupported, "locks need 0.6.0 on the masters and on this mount");
-  if (*max_ms == 0) {
+Result<void> check_lock_length(uint64_t lock_ms, uint64_t max_ms) {
+  if (lock_ms <= max_ms) return {};
+  if (max_ms == 0) {
     return Error(ErrorCode::kNotSupported,
                  "locking is off: set snapshots.lock_max on all masters, such as to \"90d\", and restart them in turn");
   }
   return Error(ErrorCode::kInvalid,
-               "the masters allow locks of at most " + lock_time_words(*max_ms) + " (snapshots.lock_max)");
+               "the masters allow locks of at most " + lock_time_words(max_ms) + " (snapshots.lock_max)");
 }
 
 }  // namespace cairn

@@ -19,8 +19,8 @@ namespace cairn {
 std::vector<size_t> expired_snapshots(const std::vector<int64_t>& created, const std::vector<KeepRule>& rules,
                                       uint64_t age_of_newest_ms);
 
-// For commands: fails, with advice, unless the cluster would set a lock of this length. `max_ms`: as in TreeInfoReply.
-Result<void> check_lock_length(uint64_t lock_ms, std::optional<uint64_t> max_ms);
+// For commands: fails, with advice, unless the cluster would set a lock of this length. `max_ms`: snapshots.lock_max.
+Result<void> check_lock_length(uint64_t lock_ms, uint64_t max_ms);
 // Rounded down to one unit, like "13 days".
 std::string lock_time_words(uint64_t ms);
 

@@ -68,7 +68,7 @@ struct Description {
   // agree on this, so it never changes for an existing operation.
   bool local = false;
   LockChange locks = LockChange::kNone;  // on inodes[0]
-  bool about_trees = false;              // trash, snapshots or quotas: older masters cannot apply it
+  bool about_trees = false;              // trash, snapshots or quotas
   bool freezes = false;                  // all mounts must report everything, and wait until it is applied
   // Until the answer, the mount cannot write back inodes[0], and so may be unable to answer a recall of that file.
   bool blocks_write_back = false;

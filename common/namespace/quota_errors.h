@@ -1,6 +1,6 @@
 // The errors of quotas. All have the code kQuota. From the detail, masters and mounts see that only escrow is in the
-// way: the leader then reclaims it, and the mount tries again. Stored replies and programs before 0.5.0 have only the
-// text, so it must not change (error_from_text.h). Pure.
+// way: the leader then reclaims it, and the mount tries again. Stored replies have only the text, so it
+// must not change (error_from_text.h). Pure.
 #pragma once
 
 #include <array>

@@ -24,7 +24,7 @@ struct LoadRow {
   place @2 :Text;                 # the mount with the largest part; for a disk, its chunkserver
   places @3 :UInt32;              # number of mounts with a part
   process @4 :UInt32;             # programs: one of their processes at `place`
-  notReported @5 :Bool;           # a mount or chunkserver of an earlier version, or a chunkserver that is down
+  notReported @5 :Bool;           # a mount that has not reported yet, or a chunkserver that is down
 }
 
 struct Wait $defined {

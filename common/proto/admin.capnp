@@ -18,9 +18,9 @@ $Cxx.namespace("cairn::wire");
 
 struct StatusRequest {
   sessionsAfter @0 :UInt64 $as("SessionId");  # return sessions with higher ids
-  sessionsMax @1 :UInt32;         # at most; 0: from a command of 0.1.0, which expects all sessions in one answer
+  sessionsMax @1 :UInt32;         # at most; 0: as many as fit
   coldLabel @2 :Text $omitDefault;  # for which ColdStatus describes the placement of parts
-  judgesCertificates @3 :Bool;    # the command warns about `certificates` itself, so `warnings` omits them
+  judgesCertificates @3 :Bool;    # the command warns about `certificates` itself, so `codedWarnings` omits them
   without @4 :List(UInt64) $as("ServerId") $omitDefault;  # `survival` counts these chunkservers as down
 }
 
@@ -36,7 +36,7 @@ struct ServerStatus {
   chunksLeft @8 :UInt64;          # while draining: chunks that still have to be moved
   maintenanceMs @9 :UInt64;       # time left until it is expected back; 0: not in maintenance
   labels @10 :List(Text) $omitDefault;
-  host @11 :Text $omitDefault;    # name of its machine; empty: a server up to 0.4.0
+  host @11 :Text $omitDefault;    # name of its machine; empty: unknown
 }
 
 struct RepairStatus {
@@ -137,27 +137,26 @@ struct StatusReply {
   health @7 :ChunkHealth;
   servers @8 :List(ServerStatus);
   sessions @9 :List(SessionStatus);
-  warnings @10 :List(Text);       # `codedWarnings` as sentences, for commands up to 0.5.0
-  sessionsTotal @11 :UInt64;      # 0: a master of 0.1.0, which lists all of them
+  obsoleteWarnings @10 :List(Text);
+  sessionsTotal @11 :UInt64;
   moreSessions @12 :Bool;         # there are sessions after the last one in `sessions`
   repair @13 :RepairStatus;
   exports @14 :UInt32;            # number of export rules; 0: none has been set
   restricted @15 :Bool;           # false: every client can access everything as root
   reachable @16 :ChunkHealth;     # like `health`, without copies on chunkservers that are down;
-                                  # total 0: a master up to 0.2.0
   fullInMs @17 :UInt64;           # until the chunkservers are full at the current growth; 0: not soon
   backupTrouble @18 :Text;        # why the chunkservers have no recent metadata backup; empty: none is known
   backupAgeMs @19 :UInt64;        # a rescue would lose the changes of this time, at least 1; 0: no backup is known
-  cold @20 :Cold.ColdStatus $optional;  # null: a master up to 0.3.0
-  certificates @21 :ExpiringCertificates $optional;  # null: a master up to 0.4.0
-  survival @22 :Survivals.Survival $optional;  # null: a master up to 0.4.0
+  cold @20 :Cold.ColdStatus $optional;
+  certificates @21 :ExpiringCertificates $optional;
+  survival @22 :Survivals.Survival $optional;
   mirrors @23 :List(Mirror.MirrorStatus);
-  codedWarnings @24 :List(Warning) $omitDefault;  # always empty from a master up to 0.5.0, so use warnings_of()
-  leftoverStates @25 :List(Mirror.LeftoverStates) $omitDefault;  # the largest first; empty from a master up to 0.6.0
-  format @26 :FormatStatus $optional;  # null: a master up to 0.6.0
+  codedWarnings @24 :List(Warning) $omitDefault;
+  leftoverStates @25 :List(Mirror.LeftoverStates) $omitDefault;  # the largest first
+  format @26 :FormatStatus $optional;
   silentMounts @27 :List(SessionStatus) $omitDefault;  # the first of the sessions that have lapsed
   silentTotal @28 :UInt64;        # all of them
-  data @29 :ClusterData $optional;  # null: a master up to 0.6.0
+  data @29 :ClusterData $optional;
 }
 
 struct FinalizeRequest {
@@ -213,7 +212,7 @@ struct InfoReply {
   label @3 :Text $omitDefault;  # of the preferred chunkservers; empty: any
   coldGoal @4 :UInt8 $as("Goal"); # as in SetGoalOp
   coldLabel @5 :Text $omitDefault;
-  snapshotsExist @6 :Bool;        # anywhere in the cluster; always false from a master up to 0.4.0
+  snapshotsExist @6 :Bool;        # anywhere in the cluster
 }
 
 struct RemoveServerRequest {
@@ -339,12 +338,12 @@ struct MasterStatusReply {
   diskFreeBytes @17 :UInt64;      # of the disk with the log
   diskTotalBytes @18 :UInt64;     # 0: unknown
   probeMs @19 :UInt32;            # a mount should ask the leader at most this often; 0: no limit
-  host @20 :Text $omitDefault;    # name of its machine; empty: a master up to 0.4.0
+  host @20 :Text $omitDefault;    # name of its machine
   stalled @21 :Bool;              # it lacks entries, and has applied none for seconds, or has just started
   stopping @22 :Bool;             # it is shutting down
-  machine @23 :Text;              # the same for all servers on one kernel; empty: a master up to 0.4.0
-  now @24 :Int64;                 # its wall clock; 0: a master up to 0.6.0
-  applyLevel @25 :UInt8;          # its kApplyLevel; 0: a master up to 0.6.0
+  machine @23 :Text;              # the same for all servers on one kernel
+  now @24 :Int64;                 # its wall clock
+  applyLevel @25 :UInt8;          # its kApplyLevel
 }
 
 struct AddMasterRequest {
@@ -434,7 +433,7 @@ struct ExamineRequest {
 }
 
 enum Encryption {
-  undetermined @0;                # the disks below the directory cannot be seen, or the server is up to 0.5.0
+  undetermined @0;                # the disks below the directory cannot be seen
   plain @1;                       # at least one of them is not encrypted
   encrypted @2;                   # dm-crypt lies above each of them
 }
@@ -445,7 +444,7 @@ struct ExaminedDisk {
   system @2 :Bool;                # the root directory is on the same filesystem
   syncUs @3 :UInt64;              # the median time to write and sync a few bytes
   error @4 :Text;                 # why that failed; empty: it worked
-  filesystem @5 :Text;            # its type, such as "ext4"; empty: unknown, or a server up to 0.4.0
+  filesystem @5 :Text;            # its type, such as "ext4"; empty: unknown
   flashReadUs @6 :UInt64;         # of a disk that counts as flash: the median time of a random read; 0: unknown
   encryption @7 :Encryption;
   index @8 :Text $omitDefault;    # the directory of its index, if that is elsewhere
@@ -466,7 +465,7 @@ struct ExamineReply {
   filesMax @3 :UInt64;            # its limit of open files
   memoryBytes @4 :UInt64;         # that it may use
   disks @5 :List(ExaminedDisk);
-  settings @6 :List(ServerSetting);  # those that servers should have in common; empty up to 0.6.0
+  settings @6 :List(ServerSetting);  # those that servers should have in common
 }
 
 # ---------------------------------------------------------------- cairn fsck
@@ -599,7 +598,7 @@ struct ExportRule $defined {
   uid @5 :UInt32 = 65534;
   gid @6 :UInt32 = 65534;
   groups @7 :List(UInt32);        # further groups of `uid`
-  rate @8 :Types.RateLimit $omitDefault;  # masters up to 0.4.0 ignore it
+  rate @8 :Types.RateLimit $omitDefault;
 }
 
 struct SetExportRequest {

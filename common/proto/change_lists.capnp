@@ -73,8 +73,8 @@ struct ChangeListsRequest {
 struct ChangeListsReply {
   lists @0 :List(ChangeListInfo); # may be empty although more follow
   next @1 :UInt64;                # 0: this is the last page
-  olderMounts @2 :List(Data);     # for administrators: some of the mounts that send no Origin, as "host:/mountpoint"
-  olderMountCount @3 :UInt32;
+  obsoleteOlderMounts @2 :List(Data);
+  obsoleteOlderMountCount @3 :UInt32;
   path @4 :Data;                  # for `pathBelow`, like "a/b/". kNotFound: the directory is not below it
 }
 

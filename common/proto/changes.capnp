@@ -171,7 +171,7 @@ struct CommitOp {
   # Until its next commit, the writer may make more data in these chunks durable without reporting it
   # (docs/decisions/012-a-writer-may-be-ahead.md). Allowed only if Attributes.writerAhead is set in the reply.
 
-  withoutEscrow @9 :Bool;         # set by the leader for mounts up to 0.2.0: refuse it if it exceeds a quota
+  withoutEscrow @9 :Bool;         # only in old logs: the commit is refused if it exceeds a quota
 
   struct Overwritten {
     # A chunk that is not in `chunks`, because only its sequence number has changed. Ignored unless the session has it

@@ -115,11 +115,11 @@ struct ChunkReadReply {
   offset @0 :UInt32;              # of the payload in the chunk; a multiple of 4 KiB
   length @1 :UInt32;              # of the payload; if it is shorter than requested, the rest is zeros
   checksums @2 :List(UInt32);     # CRC32C of each block of 4 KiB
-  copyPace @3 :UInt64;            # for a copy: the bytes per second that the source can spare now; 0 up to 0.6.0
+  copyPace @3 :UInt64;            # for a copy: the bytes per second that the source can spare now
 }
 
 struct DiskWorkRequest {
-  # Asks why other requests are late. The answer needs no disk. Chunkservers up to 0.4.0 answer kNotSupported.
+  # Asks why other requests are late. The answer needs no disk.
 }
 
 struct DiskWorkReply {
@@ -201,7 +201,7 @@ struct CloneChunkRequest {
   targetVersion @4 :UInt64;
   inode @5 :UInt64 $as("InodeId");  # with `index`: where the copy belongs; 0: where the source does
   index @6 :UInt64;
-  forWriter @7 :Bool;             # seal the source if needed, and leave the copy open; ignored up to 0.6.0
+  forWriter @7 :Bool;             # seal the source if needed, and leave the copy open
 }
 
 struct StatChunksRequest {
@@ -286,7 +286,7 @@ struct ListChunksRequest {
   cluster @0 :UInt64 $as("ClusterId");  # 0: any; the answer contains it
   after @1 :UInt64 $as("ChunkId");  # return chunks with higher ids
   header @2 :OrderHeader;         # of the asking leader; term 0: from `cairn rescue`, refused while a master is running
-  countMax @3 :UInt32;            # 0: a whole page, which chunkservers up to 0.3.0 always return
+  countMax @3 :UInt32;            # 0: a whole page
 }
 
 struct ListChunksReply {

@@ -86,9 +86,9 @@ struct ColdStatus {
   decodingBytes @6 :UInt64;       # coded, but their files want copies again
   partsBytes @7 :UInt64;          # the space of all parts
   afterMs @8 :UInt64;             # a chunk is cold this long after its last write
-  partsPerMachine @9 :UInt8;      # for commands of 0.4.0: 1 if `survives` has two machines, else 2
+  obsoletePartsPerMachine @9 :UInt8;
   oneMachine @10 :Bool;           # all chunkservers are on one machine, and count as machines
-  disksApart @11 :Bool;           # for commands of 0.4.0: `survives` has two disks
+  obsoleteDisksApart @11 :Bool;
   obstacle @12 :Text;             # why nothing is coded now, for people; empty: nothing is in the way
   survives @13 :Survivals.Losses $optional;  # of coded data, and of chunks that are coded now; null: not known
   warning @14 :Text $omitDefault; # for people: a loss that copies survive, and coded data does not

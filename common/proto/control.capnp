@@ -22,12 +22,12 @@ struct DiskReport {
   reason @6 :Text;                # of the state, for people
   description @7 :Text;           # of the disk, by the operating system
   smart @8 :Text;                 # the disk's own health report; empty: unknown
-  load @9 :Activities.Load $optional;  # since the previous heartbeat; null: a chunkserver up to 0.3.0
+  load @9 :Activities.Load $optional;  # since the previous heartbeat
   device @10 :UInt64;             # equal for directories on one physical disk, also in different chunkservers; differs
-                                  # between machines, and changes when the machine restarts; 0: unknown, or up to 0.4.0
+                                  # between machines, and changes when the machine restarts; 0: unknown
   filesystem @11 :UInt64;         # likewise, for directories on one filesystem
   members @12 :List(UInt64) $omitDefault;  # if `device` stands for several disks, as in an array: the number of each
-  kind @13 :Text $omitDefault;    # "hdd" or "flash"; empty: unknown, or up to 0.4.0
+  kind @13 :Text $omitDefault;    # "hdd" or "flash"; empty: unknown
   compresses @14 :Bool;           # it is in store.compress
   savedBytes @15 :UInt64;         # as in SpaceReport
   uncompressedBytes @16 :UInt64;  # in closed segments that wait for the compressor
@@ -43,7 +43,7 @@ struct SpaceReport {
   disks @6 :List(DiskReport) $omitDefault;  # omitted in StatusReply, where they might not fit
   freeingBytes @7 :UInt64;        # deleted data that is about to be freed; an estimate. freeBytes may include a part
   partsApart @8 :Bool;            # the server knows that no two of its parts of one chunk share a physical disk
-  sharedBy @9 :UInt32;            # the sizes above, but not those in `disks`, were divided by this; 0: up to 0.4.0
+  sharedBy @9 :UInt32;            # the sizes above, but not those in `disks`, were divided by this
   savedBytes @10 :UInt64;         # by compressed segments; an estimate. It is not divided by `sharedBy`
 }
 
@@ -69,9 +69,9 @@ struct RegisterServerRequest {
   labels @8 :List(Text) $omitDefault;  # of the server; files can prefer them (SetGoalOp)
   formerly @9 :List(UInt64) $as("ServerId") $omitDefault;  # servers that its data directories belonged to before
   proof @10 :UInt64;              # the newest one from a leader, if the server has lost no chunks since; 0: none
-  buildsParts @11 :Bool;          # it knows the requests of cold.capnp
+  buildsParts @11 :Bool;          # true; 0.7.0 reads it
   host @12 :Text $omitDefault;    # name of its machine, for people
-  level @13 :UInt8;               # the apply level of its release; 0: up to 0.6.0
+  level @13 :UInt8;               # the apply level of its release
 }
 
 struct RegisterServerReply {
@@ -82,7 +82,7 @@ struct RegisterServerReply {
   heartbeatMs @4 :UInt32;         # interval between heartbeats
   revocations @5 :UInt64;         # number of the list in `revoked`; increases with each change
   revoked @6 :List(RevokedName);
-  listsChunks @7 :Bool;           # the leader asks for the list of chunks if it needs one; false: send it now
+  listsChunks @7 :Bool;           # true; 0.7.0 reads it
   proof @8 :UInt64;               # this and the next: as in HeartbeatReply
   writeFenceMs @9 :UInt64;
 }
@@ -97,30 +97,19 @@ struct HeartbeatRequest {
   copyBytesPerSecond @4 :UInt64;  # what copies between servers may use without slowing down clients; 0: unknown
   revocations @5 :UInt64;         # number of the server's list of revoked names
   hasClients @6 :Bool;            # mounts have read or written in the last seconds
-  diskWork @7 :Types.DiskWork $optional;  # null: a chunkserver up to 0.4.0
-  address @8 :Text;                       # as in its registration; empty: a chunkserver up to 0.5.0
+  diskWork @7 :Types.DiskWork $optional;
+  address @8 :Text;                       # as in its registration
 }
 
 struct HeartbeatReply {
   term @0 :UInt64;
   logTimeMs @1 :UInt64;
   keys @2 :List(CapabilityKey);
-  registerAgain @3 :Bool;         # the master does not know this incarnation; up to 0.3.0 also: it needs a new report
+  registerAgain @3 :Bool;         # the master does not know this incarnation
   revocations @4 :UInt64;         # number of the current list
   revoked @5 :List(RevokedName);  # the whole list, if the server has another one
   proof @6 :UInt64;               # not 0: the server's chunks were compared with the records (protocol.md, "Proofs")
   catchingUp @7 :Bool;            # its chunks are still being compared, or chunks are still getting their copies
   hasClients @8 :Bool;            # some chunkserver has reported clients in the last seconds
   writeFenceMs @9 :UInt64;        # log time; mounts' capabilities that expire earlier can no longer change a chunk
-}
-
-struct ChunkReportRequest {
-  # A page of the list of all chunks on the server. Chunkservers send it after registering if they or the leader run
-  # 0.3.0 or earlier.
-
-  server @0 :UInt64 $as("ServerId");
-  incarnation @1 :UInt64;
-  first @2 :Bool;
-  last @3 :Bool;
-  chunks @4 :List(Types.ReplicaStatus);
 }

@@ -32,7 +32,7 @@ enum class SmartVerdict : uint8_t {
   kFailing,
 };
 
-// Beginnings of DiskReport::smart. Masters up to 0.6.0 take both for kFailing.
+// Beginnings of DiskReport::smart.
 inline constexpr const char* kSmartTemperature = "temperature out of range";
 inline constexpr const char* kSmartOfIndex = "index disk ";
 

@@ -16,5 +16,5 @@ struct EventsRequest {
 
 struct EventsReply {
   events @0 :List(ClusterEvent);  # oldest first; the list is complete from the first one on
-  stored @1 :Bool;                # false: a master is down or runs 0.4.0 or earlier, so the next election ends the list
+  stored @1 :Bool;                # true; 0.7.0 reads it
 }

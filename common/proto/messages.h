@@ -37,7 +37,7 @@ inline constexpr uint32_t kWriterKeepsChunksMs = 30'000;
 inline constexpr uint32_t kIdleChunkSealMs = 60'000;
 
 inline constexpr uint64_t kLockRangeEnd = INT64_MAX;  // the end of the file, wherever it is
-// Above this number of holders an UnlinkOp or RenameOp has a shorter form, which masters of 0.1.0 cannot read.
+// Above this number of holders an UnlinkOp or RenameOp has a shorter form.
 inline constexpr size_t kHoldersListedMax = 30'000;
 inline constexpr uint64_t kCloneChunksMax = 4096;    // per CloneRangeOp: 256 GiB
 inline constexpr size_t kAccessTimesMax = 1024;      // per SetAccessTimesOp

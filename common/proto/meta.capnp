@@ -28,7 +28,7 @@ struct ChunkLocation {
   lineage @8 :UInt64;             # changes with each recovery of the metadata; 0: the chunk's data must not be cached
   parts @9 :Types.ChunkParts $optional;  # of a coded chunk, which has no `replicas`; null: it is stored in copies
   uniqueLineage @10 :Bool;        # `lineage` also differs if the cluster was restored from a copy, and written again
-  cutOffBytes @11 :UInt32;        # the chunk stores at most this much past `limit`; 0 from masters up to 0.4.0
+  cutOffBytes @11 :UInt32;        # the chunk stores at most this much past `limit`
   sequence @12 :UInt64;           # sent with each read: a replica without the writes up to it is outdated; 0: unknown
   nearerCopyIsAway @13 :Bool;     # its server is down or not compared yet; no recall announces its return
 }
@@ -115,8 +115,8 @@ struct ReadDirectoryReply {
   parent @2 :UInt64 $as("InodeId");  # the inode of ".."
   directory @3 :Types.Attributes;
   lease @4 :Types.Lease;          # on the directory
-  lastCookie @5 :UInt64;          # entries created later have higher cookies; 0: unknown (masters of 0.1.0)
-  filtered @6 :Bool;              # not exported: only entries that lead to exports. Never set by masters up to 0.5.0
+  lastCookie @5 :UInt64;          # entries created later have higher cookies
+  filtered @6 :Bool;              # not exported: only entries that lead to exports
 }
 
 struct ReadLinkRequest {
@@ -241,7 +241,7 @@ struct ReplicaFailedRequest {
   failed @3 :List(UInt64) $as("ServerId") $itemsMax("kMaxReplicaItems");  # chunkservers
   reason @4 :Text;                # for the master's log
   syncedSequence @5 :UInt64;      # the writer cannot send the writes up to this one again; 0: none, or unknown
-  error @6 :UInt16;               # ErrorCode of the last failure; 0 from mounts before 0.5.0
+  error @6 :UInt16;               # ErrorCode of the last failure
   keepsData @7 :Bool;             # if no server has space, the writer asks again later. False: it gives its writes up
 }
 

@@ -92,7 +92,6 @@ CAIRN_METHOD(160, "verify_chunk", VerifyChunkRequest, EmptyReply, kMasters)
 // chunkserver to master
 CAIRN_METHOD(200, "register_server", RegisterServerRequest, RegisterServerReply, kChunkservers)
 CAIRN_METHOD(201, "heartbeat", HeartbeatRequest, HeartbeatReply, kChunkservers)
-CAIRN_METHOD(202, "chunk_report", ChunkReportRequest, EmptyReply, kChunkservers)
 // administration
 CAIRN_METHOD(250, "status", StatusRequest, StatusReply, kClients)
 CAIRN_METHOD(251, "info", InfoRequest, InfoReply, kClients)

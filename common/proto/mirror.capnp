@@ -221,13 +221,13 @@ struct MirrorInfoReply {
   states @5 :List(MirrorState);   # all snapshots, oldest first
   more @6 :Bool;
   blocks @7 :List(UInt64);        # BlockRecord::high_bits from number 1 on, to get live inodes from those in snapshots
-  upgraded @8 :Bool;              # the masters apply the changes and store the fields that 0.6.0 has added
+  upgraded @8 :Bool;              # true; 0.7.0 reads it
   settings @9 :List(DirectorySettings);  # the first page begins with the top, even if that has none
   nextSettings @10 :UInt64;       # `after` for the next page of `settings` or `replaced`; 0: this is the last one
   keep @11 :MirrorKeep $optional;  # null: none is stored
   hasLockMaxMs @12 :Bool;         # this and the next: as in TreeInfoReply
   lockMaxMs @13 :UInt64;
-  replaced @14 :List(ReplacedDirectory) $omitDefault;  # always empty from a master up to 0.6.0
+  replaced @14 :List(ReplacedDirectory) $omitDefault;
 }
 
 struct LeftoverStates {
@@ -256,6 +256,6 @@ struct MirrorStatus {
   verifiedAt @10 :Int64;          # 0: never, or not since the metadata was repaired
   trouble @11 :Data;              # its warning in `cairn status`; empty: none
   name @12 :Data;                 # of this end, as in the other end's `peer`
-  phase @13 :Text;                # of the directory (mirror_phase.h); empty from masters of 0.5.0
+  phase @13 :Text;                # of the directory (mirror_phase.h)
   keep @14 :MirrorKeep $optional;  # only if it `receives`; null: none is stored
 }

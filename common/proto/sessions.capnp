@@ -14,7 +14,7 @@ $Cxx.namespace("cairn::wire");
 struct MountPlace {
   # Where a client runs, so that the leader can tell it which copies are near.
 
-  machine @0 :Text;               # as RegisterServerRequest.bootId; empty: a client up to 0.5.0
+  machine @0 :Text;               # as RegisterServerRequest.bootId
   domain @1 :Text;                # empty: that of the chunkservers on its machine
 }
 
@@ -23,12 +23,12 @@ struct OpenSessionRequest {
   mountpoint @1 :Text;            # empty for commands
   program @2 :Text;               # with its version
   obsoleteKeepsJournal @3 :Bool;
-  lendsDirectories @4 :Bool;      # it can drop all names of a directory from its own and its kernel's cache
-  takesOrders @5 :Bool;           # it sends TakeOrderRequest, and uses escrow
-  readsParts @6 :Bool;            # it can read coded chunks
-  limitsRates @7 :Bool;           # it enforces rate limits
+  lendsDirectories @4 :Bool;      # this and the other flags are true; a leader of 0.7.0 reads them
+  takesOrders @5 :Bool;
+  readsParts @6 :Bool;
+  limitsRates @7 :Bool;
   place @8 :MountPlace $omitDefault;
-  sendsOrigins @9 :Bool;          # for lists of changes
+  sendsOrigins @9 :Bool;
 }
 
 struct ActsAs $defined {
@@ -46,8 +46,8 @@ struct OpenSessionReply {
   durationMs @2 :UInt32;          # how long the session lives, counted from sending the request
   now @3 :Int64;                  # the master's wall clock
   cluster @4 :UInt64 $as("ClusterId");
-  takesJournals @5 :Bool;         # all masters know JournalOp. False if `actsAs` is set, for clients of 0.1.1
-  actsAs @6 :ActsAs $omitDefault;  # set if the client's users are mapped; the masters then know JournalOp
+  takesJournals @5 :Bool;         # false if the client's exports map its users in different ways
+  actsAs @6 :ActsAs $omitDefault;  # set if the client's users are mapped
   rules @7 :Trees.TreeRules $omitDefault;
   hasColdData @8 :Bool;           # chunks may be coded: send DecodeChunkRequest before writing to one
   hasRateLimits @9 :Bool;         # some may apply to this client: send RatesRequest
@@ -153,7 +153,7 @@ struct RenewSessionRequest {
   lendsDirectories @7 :Bool;      # as in OpenSessionRequest
   takesOrders @8 :Bool;           # as in OpenSessionRequest
   restarts @9 :MountRestarts $omitDefault;
-  load @10 :Activities.Load $optional;  # since the previous renewal; null: a command, or a mount up to 0.3.0
+  load @10 :Activities.Load $optional;  # since the previous renewal; null: a command
   readsParts @11 :Bool;           # as in OpenSessionRequest
   writesBack @12 :Bool;           # a recall waits for data, which the chunkservers are taking: allow more time
   limitsRates @13 :Bool;          # as in OpenSessionRequest

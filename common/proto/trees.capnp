@@ -89,7 +89,7 @@ struct SnapshotOp {
   remove @2 :Bool;
   user @3 :User;
   sessionsBelow @4 :UInt64;       # set by the leader: it has frozen all mounts with lower session numbers
-  extended @5 :Bool;              # set by the leader: all masters know the fields of SnapshotRecord that 0.3.0 lacks
+  extended @5 :Bool;              # false only in old logs: the SnapshotRecord has the fields of 0.3.0
   lockMs @6 :UInt64;              # locks it for so long, unless it has a longer lock; the leader may shorten this
   lockOnly @7 :Bool;              # the snapshot exists already
 }
@@ -137,19 +137,19 @@ struct TreeInfoReply {
   snapshots @3 :List(SnapshotInfo);  # oldest first
   more @4 :Bool;
   unfilled @5 :UInt64;            # directories of clones in the cluster whose entries are still to be copied
-  hasTrashLimitMs @6 :Bool;       # false: the mount or the master has an earlier version
+  hasTrashLimitMs @6 :Bool;       # true; 0.7.0 reads it
   trashLimitMs @7 :UInt64;        # own or inherited; 0: none
   subtrees @8 :List(Subtree);     # this and the rest: if the request has `subtrees`; may be empty although more follow
   next @9 :UInt64;                # 0: this is the last page
-  listsSubtrees @10 :Bool;        # false: the master or the mount is of 0.3.0, and has ignored `subtrees`
+  listsSubtrees @10 :Bool;        # true; 0.7.0 reads it
   admin @11 :Bool;                # the user is an administrator
   claim @12 :ClaimInfo $optional;  # of the nearest directory that has one, from this one up
   claims @13 :List(ClaimInfo);    # if the request has `claims`; `next` leads to the next page
-  listsClaims @14 :Bool;          # false: the master or the mount is older than 0.5.0, and has ignored `claims`
+  listsClaims @14 :Bool;          # true; 0.7.0 reads it
   rests @15 :Bool;                # the directory is in a mirror, so its trash time and its schedule do not act
-  hasLockMaxMs @16 :Bool;         # false: the master or the mount is older than 0.6.0, and would ignore locks
+  hasLockMaxMs @16 :Bool;         # true; 0.7.0 reads it
   lockMaxMs @17 :UInt64;          # snapshots.lock_max of the leader
-  above @18 :SnapshotsAbove $optional;  # null in later pages, or if the master or the mount is older than 0.7.0
+  above @18 :SnapshotsAbove $optional;  # null in later pages
   restriction @19 :Data;          # names the export or mount option that takes rights from this user; empty: none does
 }
 
@@ -237,7 +237,7 @@ struct ListTrashReply {
   parents @2 :List(TrashEntry);
   # The other removed directories: those of other users, and those that were restored. Entries may have been in them.
   # They have only `inode`, `directory`, `parent`, `removed`, `removal`, and the `path` "." if `parent` replaces them.
-  hasAllUsers @3 :Bool;           # false: the master or the mount is older than 0.7.0
+  hasAllUsers @3 :Bool;           # true; 0.7.0 reads it
   allUsers @4 :Bool;              # the user is an administrator, so `entries` has those of all users
 }
 
@@ -273,7 +273,7 @@ struct Subtree {
 
   path @0 :Data;                  # relative to the directory of the request
   settings @1 :SetTreeOp;
-  # Gives another directory the same ones. From 0.6.0, its `directory` is set if the directory has an export, a claim
+  # Gives another directory the same ones. Its `directory` is set if the directory has an export, a claim
   # or a mirror.
   limits @2 :Limits $optional;    # null: it has no account
   snapshots @3 :UInt32;

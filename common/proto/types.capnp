@@ -95,7 +95,7 @@ struct RateLimit $defined {
 struct ReplicaAddress {
   server @0 :UInt64 $as("ServerId");  # id of the chunkserver
   address @1 :Text;               # where it listens (common/runtime/transport.h); empty: currently unknown
-  nearness @2 :UInt8;             # to the session that has asked: higher is nearer. 0: far, in doubt, or a master up to 0.5.0
+  nearness @2 :UInt8;             # to the session that has asked: higher is nearer. 0: far, or in doubt
   ownMachine @3 :Bool;            # the server runs on that session's machine
 }
 

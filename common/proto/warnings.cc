@@ -90,17 +90,14 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kMirrorTrouble, "mirror_trouble", kAttention, "see 'cairn mirror status'"},
     {WarningCode::kMirrorsUnknown, "mirrors_unknown", kAttention, "check the leader's disk and log"},
     {WarningCode::kExportDisplaced, "export_displaced", kAttention, "see 'cairn export list'"},
-    {WarningCode::kRateLimitsIgnored, "rate_limits_ignored", kAttention, "upgrade them"},
     {WarningCode::kChangeListShort, "change_list_short", kAttention,
      "raise --max or lower --keep with 'cairn changes on'"},
     {WarningCode::kCertificateExpiring, "certificate_expiring", kAttention,
      "see 'certificates' and 'sessions' in 'cairn status --json'"},
-    {WarningCode::kUnclassified, "unclassified", kAttention,
-     "see troubleshooting.md; upgraded masters report a code and a remedy"},
 });
 
 constexpr bool has_each_code_once() {
-  for (uint8_t code = 0; code <= std::to_underlying(WarningCode::kUnclassified); ++code) {
+  for (uint8_t code = 0; code <= std::to_underlying(WarningCode::kCertificateExpiring); ++code) {
     if (std::ranges::count(kWarningKinds, WarningCode{code}, &WarningKind::code) != 1) return false;
   }
   return true;
@@ -134,7 +131,6 @@ bool is_critical(const Warning& warning) {
 }
 
 std::string sentence_of(const Warning& warning) {
-  if (has_code(warning, WarningCode::kUnclassified)) return warning.text;  // it is a whole sentence already
   const bool has_colon = warning.text.contains(": ") || warning.remedy.contains(": ");
   return warning.text + (has_colon ? "; " : ": ") + warning.remedy;
 }
@@ -156,15 +152,6 @@ void set_warnings(StatusReply& reply, std::vector<Warning> warnings) {
     if (number == kWarningsPerCodeMax && left > 0) warning.text += " (and " + std::to_string(left) + " more like this)";
     if (number <= kWarningsPerCodeMax) reply.coded_warnings.push_back(std::move(warning));
   }
-  reply.warnings = sentences_of(reply.coded_warnings);
-}
-
-std::vector<Warning> warnings_of(const StatusReply& reply) {
-  std::vector<Warning> warnings = reply.coded_warnings;
-  if (!warnings.empty()) return warnings;
-  for (const std::string& sentence : reply.warnings)
-    warnings.push_back(make_warning(WarningCode::kUnclassified, sentence));
-  return warnings;
 }
 
 }  // namespace cairn

@@ -60,10 +60,8 @@ enum class WarningCode : uint8_t {
   kMirrorTrouble,
   kMirrorsUnknown,
   kExportDisplaced,
-  kRateLimitsIgnored,
   kChangeListShort,
-  kCertificateExpiring,
-  kUnclassified,  // from a leader up to 0.5.0; keep it last
+  kCertificateExpiring,  // keep it last
 };
 
 struct WarningKind {
@@ -82,9 +80,7 @@ bool is_critical(const Warning& warning);
 std::string sentence_of(const Warning& warning);
 std::vector<std::string> sentences_of(const std::vector<Warning>& warnings);
 
-// Sets both lists of the reply. It limits the warnings of each code, so that the reply fits into a message.
+// Sets the list of the reply. It limits the warnings of each code, so that the reply fits into a message.
 void set_warnings(StatusReply& reply, std::vector<Warning> warnings);
-// Works with leaders of all versions.
-std::vector<Warning> warnings_of(const StatusReply& reply);
 
 }  // namespace cairn

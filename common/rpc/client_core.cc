@@ -51,7 +51,7 @@ ClientCore::~ClientCore() {
   if (timer_ != 0) world_.clock().cancel(timer_);
 }
 
-// "cairn-master 0.4.0" becomes "master ADDRESS".
+// "cairn-master 0.8.0" becomes "master ADDRESS".
 void ClientCore::name_server(std::string_view program) {
   constexpr std::string_view kPrefix = "cairn-";
   if (program.starts_with(kPrefix)) program.remove_prefix(kPrefix.size());
@@ -203,7 +203,7 @@ void ClientCore::note_wait(PendingCall& call, TimePoint now) {
   Causes::Event event{
       .before = call.cause, .begin = call.started, .end = now, .kind = WaitKind::kNoAnswer, .name = name_};
   if (call.server_waits) {
-    event.kind = server_hello_->waits ? WaitKind::kNetwork : WaitKind::kNotReported;
+    event.kind = WaitKind::kNetwork;
     event.remote_us = call.server_waits->time_us;
     event.reported = std::move(call.server_waits->encoded);
   }
@@ -215,7 +215,7 @@ void ClientCore::note_wait(PendingCall& call, TimePoint now) {
 
 void ClientCore::note_late_answer(Frame& answer) {
   const auto call = std::ranges::find(given_up_, answer.header.request_id, &std::pair<uint64_t, Causes::Id>::first);
-  if (call == given_up_.end() || !server_hello_->waits) return;
+  if (call == given_up_.end()) return;
   ServerWaits waits = take_waits(answer);
   world_.executor().causes().answered_late(call->second, waits.time_us, std::move(waits.encoded));
 }

@@ -7,7 +7,6 @@
 #include "common/base/bytes.h"
 #include "common/base/crc32c.h"
 #include "common/base/error_detail.h"
-#include "common/base/error_from_text.h"
 #include "common/base/units.h"
 
 namespace cairn {
@@ -238,9 +237,8 @@ Error decode_error(std::string_view message) {
   std::string_view context = in.string();
   if (!in.ok()) return Error(ErrorCode::kBadMessage, "malformed error");
   std::optional<ErrorDetail> detail = decode_detail(in);
-  if (!detail || !in.ok()) return error_from_text(code, std::string(context));
   Error error(error_code_from_wire(code), std::string(context));
-  error.detail = OwnedDetail(std::move(*detail));
+  if (detail && in.ok()) error.detail = OwnedDetail(std::move(*detail));
   return error;
 }
 
@@ -259,7 +257,18 @@ ServerWaits take_waits(Frame& answer) {
   return taken;
 }
 
+// The hellos of 0.6.0 and 0.7.0 differ only in the version that ends the program's name.
+static bool is_before_previous_release(std::string_view program) {
+  const std::string_view version = program.substr(program.rfind(' ') + 1);
+  return version.size() > 3 && version.starts_with("0.") && version[2] < '7' && version[3] == '.';
+}
+
 Result<uint16_t> agree(const Hello& ours, const Hello& theirs) {
+  if (is_before_previous_release(theirs.program)) {
+    return Error(ErrorCode::kProtocol, theirs.program +
+                                           " cannot run beside 0.8.0: upgrade through 0.7.0, or stop all programs and "
+                                           "upgrade them together (older-releases.md)");
+  }
   if (ours.protocol_min > theirs.protocol_max || theirs.protocol_min > ours.protocol_max) {
     return Error(ErrorCode::kProtocol,
                  fmt::format("{} speaks protocol {} to {}, {} speaks {} to {}", ours.program, ours.protocol_min,

@@ -84,8 +84,8 @@ struct ServerWaits {
 void append_waits(FrameHeader& answer, std::string& message, uint64_t server_us, std::string_view waits);
 ServerWaits take_waits(Frame& answer);
 
-// Returns the newest protocol version that both sides support. kProtocol if there is none, or kWrongCluster; the
-// context contains the values of both sides.
+// Returns the newest protocol version that both sides support. kProtocol if there is none, or if the other side is
+// older than the previous release. kWrongCluster. The context contains the values that differ.
 Result<uint16_t> agree(const Hello& ours, const Hello& theirs);
 
 }  // namespace cairn

@@ -6,9 +6,8 @@
 
 namespace cairn {
 
-// Mounts before 0.5.0 look for "no_space" at the start of the context.
 inline Error room_is_being_freed() {
-  return with_detail({ErrorCode::kTooFewReplicas, "no_space: the chunkservers are full, and space is being freed"},
+  return with_detail({ErrorCode::kTooFewReplicas, "the chunkservers are full, and space is being freed"},
                      SpaceIsBeingFreed{});
 }
 inline bool waits_for_room(const Error& error) {

@@ -40,7 +40,7 @@ struct Hello {
   ClusterId cluster;  // 0: unknown; servers accept it
   uint16_t protocol_min = 1;
   uint16_t protocol_max = 1;
-  std::string program;  // name and version, for logs
+  std::string program;  // name and version; the last word decides whether it is too old
   bool bulk = false;    // the connection is a lane (CallOptions::lane); servers that have lanes repeat it
   bool waits = false;   // answers contain the server's time and waits. Clients set it, and servers that can repeat it
 };

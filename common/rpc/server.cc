@@ -271,7 +271,6 @@ Task<void> RpcServer::Impl::run(ConnectionPtr connection, Handling handling, Rpc
   const Method* method = handling.method;
   Result<RpcMessage> result;
   if (!method) {
-    // Programs before 0.5.0 look for this text.
     result = with_detail({ErrorCode::kNotSupported, fmt::format("unknown method {}", handling.header.method)},
                          UnknownMethod{});
   } else if (handling.overdue) {

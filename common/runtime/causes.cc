@@ -34,8 +34,7 @@ void add_event_waits(std::vector<Wait>& waits, const Causes::Event& event, Durat
     return;
   }
   Wait wait{.kind = event.kind, .server = {}, .object = {}, .time_us = to_microseconds(counted)};
-  const bool remote = event.kind == WaitKind::kNotReported || event.kind == WaitKind::kNoAnswer;
-  (remote ? wait.server : wait.object) = name;
+  (event.kind == WaitKind::kNoAnswer ? wait.server : wait.object) = name;
   add_wait(waits, std::move(wait));
 }
 

@@ -37,7 +37,7 @@ std::string meaning_of_alert(int alert, const TlsContext& own, WallTime now) {
           now > own.not_after ? "Issue a new one: cairn cluster issue" : "Compare the clocks of both machines");
     case SSL_AD_UNKNOWN_CA:
       return "it does not know the certificate authority of " + name + ", which may belong to another cluster";
-    case SSL_AD_BAD_CERTIFICATE:  // older servers also send this for revoked certificates
+    case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_CERTIFICATE_UNKNOWN:
     case SSL_AD_DECRYPT_ERROR:
       return "it does not accept " + name + ". 'cairn cluster revoked' lists revoked certificates";

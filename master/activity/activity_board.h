@@ -33,7 +33,7 @@ class ActivityBoard {
 
  private:
   struct Report {
-    std::optional<Load> load;  // none: the mount has an earlier version
+    std::optional<Load> load;  // none: the mount has not renewed its session yet
     TimePoint heard{};
     std::optional<Activity> details;
     TimePoint details_heard{};

@@ -19,8 +19,6 @@ namespace {
 constexpr size_t kInfoPageBytes = 6000;
 constexpr size_t kInfoBytes = 128;  // without the path
 constexpr size_t kListsLookedAtMax = 1024;
-constexpr size_t kOlderMountsMax = 10;
-constexpr size_t kMountNameBytesMax = 300;
 constexpr size_t kListWarningsMax = 5;
 
 class InfoPage {
@@ -77,14 +75,6 @@ Result<ChangeListsReply> find_lists(const RecordReader& records, const ChangeLis
   return std::move(page.reply);
 }
 
-void add_older_mounts(const Machine& machine, const Sessions& sessions, ChangeListsReply& reply) {
-  for (const SessionId id : sessions.without_origins()) {
-    const Result<SessionRecord> session = machine.session(id);
-    if (!session || session->mountpoint.empty() || ++reply.older_mount_count > kOlderMountsMax) continue;
-    reply.older_mounts.push_back((session->host + ':' + session->mountpoint).substr(0, kMountNameBytesMax));
-  }
-}
-
 std::vector<Warning> short_lists(const RecordReader& records, uint64_t log_time_ms) {
   std::vector<Warning> warnings;
   size_t count = 0;
@@ -106,13 +96,11 @@ std::vector<Warning> short_lists(const RecordReader& records, uint64_t log_time_
 
 }  // namespace
 
-Task<Result<ChangeListsReply>> describe_change_lists(MasterCore* core, const Sessions* sessions,
-                                                     ChangeListsRequest request) {
+Task<Result<ChangeListsReply>> describe_change_lists(MasterCore* core, ChangeListsRequest request) {
   auto ask = [request](Machine& machine, ReadMode mode) {
     return machine.read(mode, [&](const RecordReader& records) { return find_lists(records, request); });
   };
   Result<ChangeListsReply> reply = co_await core->read(std::move(ask));
-  if (reply && sessions != nullptr && request.user.admin) add_older_mounts(core->machine(), *sessions, *reply);
   co_return reply;
 }
 

@@ -79,12 +79,6 @@ Task<Result<InodeRecord>> ChunkRoom::inode(InodeId id) {
   return core.read([id](Machine& machine, ReadMode mode) { return machine.inode(id, mode); });
 }
 
-Task<Result<void>> ChunkRoom::use_level_12() {
-  if (core.machine().counters().needs_level_12 || !core.all_have(Ability::kKeptSettings)) co_return Result<void>();
-  const Result<ReplyBody> done = co_await core.propose(KeepRemovedSettings{});
-  co_return done ? Result<void>() : done.error();
-}
-
 // A recovery of the metadata leaves a huge gap below version_floor.
 ChunkId ChunkRoom::any_chunk() const {
   Random& random = core.world().random();

@@ -89,8 +89,6 @@ struct ChunkRoom {
   // After a recovery of the metadata, true until all chunkservers have reported (RestoredChunks).
   bool restoring() const;
 
-  // Switches to the rules of apply level 12, unless a master may still run 0.5.0.
-  Task<Result<void>> use_level_12();
   // Reads long lists on a separate thread, so that clients' lookups do not wait for them. `ask` must own
   // everything that it uses.
   template <class F>
@@ -154,8 +152,6 @@ struct ChunkRoom {
   RoomNeed need;
   FullReplicas full;
   WriterWaits writer_waits{clock()};
-  // Describes a mount that may be unable to read coded chunks; empty: there is none.
-  std::function<std::string()> older_mount;
 
  private:
   KeyedLocks<ChunkId> locks_{core.world().executor()};

@@ -136,10 +136,8 @@ struct Chunks::Parts {
 };
 
 Chunks::Chunks(MasterCore& core, ServerConnections& connections, UnheldFiles& unheld, Nearness& nearness,
-               ChunkOptions options, std::function<std::string()> older_mount)
-    : parts_(std::make_unique<Parts>(core, connections, unheld, nearness, options)) {
-  parts_->room.older_mount = std::move(older_mount);
-}
+               ChunkOptions options)
+    : parts_(std::make_unique<Parts>(core, connections, unheld, nearness, options)) {}
 
 Chunks::~Chunks() {
   parts_->room.chunk_log.tell();
@@ -170,7 +168,6 @@ void Chunks::start() {
   parts.survival.start();
   parts.backups.start();
   parts.sharing.start();
-  parts.tasks.spawn(begin_sequences(&room, &parts.tasks));
   parts.tasks.spawn(parts.tell_sums());
 }
 
@@ -415,7 +412,7 @@ std::optional<ChunkLocation> Chunks::sealed_location(const FileChunk& chunk, Ses
 
 Task<void> Chunks::mark_seals() {
   MasterCore& core = parts_->room.core;
-  if (!core.all_have(Ability::kSealMarks) || core.machine().cluster().first_seal_mark != 0) co_return;
+  if (core.machine().cluster().first_seal_mark != 0) co_return;
   (void)co_await core.propose(MarkSeals{});
 }
 
@@ -556,10 +553,6 @@ Task<Result<HeartbeatReply>> Chunks::heartbeat(HeartbeatRequest request) {
   co_return reply;
 }
 
-Task<Result<EmptyReply>> Chunks::chunk_report(ChunkReportRequest request) {
-  return parts_->reports.chunk_report(std::move(request));
-}
-
 // ---------------------------------------------------------------- for administrators
 
 Task<Result<RestoreStatusReply>> Chunks::restore_status(RestoreStatusRequest request) {
@@ -591,12 +584,6 @@ Task<Result<EmptyReply>> Chunks::set_balancing(SetBalancingRequest request) {
 Task<Result<void>> Chunks::prepare_goals(SetGoalOp& op) {
   ChunkRoom& room = parts_->room;
   const bool cold = op.sets_cold || op.cold_now;
-  if (cold && !room.core.machine().counters().trees.needs_level_10) {
-    const Result<void> able = room.core.require(Ability::kColdData);
-    if (!able) co_return able;
-    const Result<ReplyBody> marked = co_await room.core.propose(MarkCold{});
-    if (!marked) co_return marked.error();
-  }
   if (cold || !op.label.empty()) parts_->repair.goals_change();
   for (auto [label, goal] : {std::tie(op.label, op.goal), std::tie(op.cold_label, op.cold_goal)}) {
     if (label.empty()) continue;
@@ -604,11 +591,7 @@ Task<Result<void>> Chunks::prepare_goals(SetGoalOp& op) {
     if (!number) co_return number.error();
     goal = goal.with_label(*number);
   }
-  const Result<InodeRecord> file = co_await room.inode(op.inode);
-  Result<void> ready;
-  const bool same = file && file->attributes.goal == op.goal && (!op.sets_cold || file->cold_goal == op.cold_goal);
-  if (same && file->chunk_count > 0 && !op.cold_now) ready = co_await room.use_level_12();
-  co_return ready;
+  co_return Result<void>();
 }
 
 Task<Result<RemoveServerReply>> Chunks::remove_server(RemoveServerRequest request) {

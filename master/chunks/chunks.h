@@ -26,9 +26,8 @@ class NewestOpen;
 class Chunks {
  public:
   // `unheld` knows since when each file has had no exclusive lease. It and `nearness` must outlive this object.
-  // `older_mount`: see ChunkRoom.
   Chunks(MasterCore& core, ServerConnections& connections, UnheldFiles& unheld, Nearness& nearness,
-         ChunkOptions options, std::function<std::string()> older_mount);
+         ChunkOptions options);
   ~Chunks();
   // Call this once, when the term begins. Starts repair, recovery, deletion, sealing of idle chunks and key rotation.
   void start();
@@ -80,7 +79,7 @@ class Chunks {
   Task<Result<ChunkLocation>> location(FileChunk chunk, SessionId session);
   // Likewise, without waiting. No value: the chunk is open, or the metadata is being recovered.
   std::optional<ChunkLocation> sealed_location(const FileChunk& chunk, SessionId session);
-  // Makes the lineages in later locations unique, if all masters can. Ignores errors: the next request tries again.
+  // Makes the lineages in later locations unique. Ignores errors: the next request tries again.
   Task<void> mark_seals();
   // Waits until no chunk of the inode must be recovered from a dead writer (rule 7). No other session may get the
   // exclusive lease before that.
@@ -94,7 +93,6 @@ class Chunks {
   // ---- for chunkservers
   Task<Result<RegisterServerReply>> register_server(RegisterServerRequest request);
   Task<Result<HeartbeatReply>> heartbeat(HeartbeatRequest request);
-  Task<Result<EmptyReply>> chunk_report(ChunkReportRequest request);
 
   // ---- after a recovery of the metadata
   Task<Result<RestoreStatusReply>> restore_status(RestoreStatusRequest request);
@@ -108,8 +106,7 @@ class Chunks {
   Task<Result<CareForServerReply>> care_for_server(CareForServerRequest request);
   Task<Result<CheckStopReply>> check_stop(CheckStopRequest request);
   Task<Result<EmptyReply>> set_balancing(SetBalancingRequest request);
-  // Replaces the names of labels by their numbers, which become part of the goals. kNotSupported for a cold goal that
-  // some masters do not know.
+  // Replaces the names of labels by their numbers, which become part of the goals.
   Task<Result<void>> prepare_goals(SetGoalOp& op);
   const Overview& overview() const;
   // See StatusReply::backup_trouble.

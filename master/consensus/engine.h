@@ -83,20 +83,9 @@ class StateMachine {
   virtual void found_damage(const Error& /*error*/) {}
 };
 
-// The version of the rules for applying commands. Each number adds commands or fields that older masters would apply
-// differently, so a leader uses them only if all members of the group support them.
-// No release has the levels 1 to 6.
-//   7: RenameOp::keeps_place, PassChunk, GrantInodesOp, JournalOp, CommitOp::reservations, CommitOp::stays_ahead,
-//      SetServerCare, SetBalancing, NameLabel, RevokeName, SetExport, KnowParents
-//   8: MoveReplicas
-//   9: trash, snapshots and quotas
-//   10: UnlinkOp::removal, UnlinkOp::under_lock, RmdirOp::removal, UpgradeTrees, FinishKeptLog
-//   11: MarkSeals, NoteSequences, and the sequence numbers in CommitOp and FinishRaise; KeepRemovedLinks and
-//       RestoreTrashOp::file; NoteEvents, RegisterServer::host, FileLock::program; ReuseGarbage; DropKeptFile;
-//       TakeCensus
-//   12: KeepRemovedSettings, UnlockSnapshots
-// From here on, the leader uses a level only after RaiseLevel has stored it ('cairn cluster finalize').
-//   13: RaiseLevel, SetSessionOwner, SetLapsed, Tick::grace_ms, SetFootprint, SetDefaultGoal
+// The version of the rules for applying commands. Each number adds commands or fields that earlier releases would apply
+// differently. A leader uses a new level only after RaiseLevel has stored it ('cairn cluster finalize').
+// docs/internals/formats.md lists the levels.
 inline constexpr uint8_t kApplyLevel = 13;
 
 class Peers;
@@ -212,8 +201,6 @@ class ReplicatedLog {
   // kUnavailable: leadership was lost in the meantime. kTimeout: the change may still happen. kBusy: another change is
   // under way.
   virtual std::vector<GroupMember> members() const = 0;
-  // The lowest kApplyLevel that the members have reported; 0 if one has not been heard yet.
-  virtual uint8_t apply_level() const = 0;
   // Adds the master as a spare, and makes it a voter when it has received the log. kExists: another member has the
   // address.
   virtual Task<Result<void>> add_member(MasterId master, std::string address, TimePoint deadline) = 0;

@@ -99,14 +99,4 @@ std::vector<GroupMember> OtherMasters::members() const {
   return members;
 }
 
-uint8_t OtherMasters::apply_level() const {
-  uint8_t lowest = kApplyLevel;
-  for (MasterId member : steps_.member_ids()) {
-    if (member == self_.master) continue;
-    auto heard = heard_.find(member);
-    lowest = std::min(lowest, heard == heard_.end() ? uint8_t{0} : heard->second.apply_level);
-  }
-  return lowest;
-}
-
 }  // namespace cairn

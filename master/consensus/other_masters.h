@@ -33,8 +33,6 @@ class OtherMasters {
 
   // The group, with the time since each master was heard.
   std::vector<GroupMember> members() const;
-  // The lowest kApplyLevel that the members have reported; 0 if one has not been heard yet.
-  uint8_t apply_level() const;
   void forget(MasterId master) { heard_.erase(master); }
 
   // The master that has reported that the group no longer includes this one: this master was removed, or a recovery

@@ -49,7 +49,6 @@ class RaftLog final : public ReplicatedLog {
   Task<Result<void>> read_barrier() override;
   void add_tick() override;
   std::vector<GroupMember> members() const override { return others_.members(); }
-  uint8_t apply_level() const override { return others_.apply_level(); }
   Task<Result<void>> add_member(MasterId master, std::string address, TimePoint deadline) override {
     return group_.add_member(master, std::move(address), deadline);
   }

@@ -10,7 +10,7 @@ namespace {
 constexpr uint8_t kMessageVersion = 1;
 enum Flags : uint8_t { kVoteGranted = 1, kPreVote = 2, kDisruptLeader = 4 };
 // The upper half of the flags holds the apply level up to 15. The rest of a higher level is in the upper byte of the
-// features, which masters up to 0.3.0 ignore.
+// features.
 constexpr int kApplyLevelShift = 4;
 constexpr uint8_t kLevelInFlagsMax = 15;
 constexpr int kLevelRestShift = 8;

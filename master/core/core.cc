@@ -44,20 +44,6 @@ Error MasterCore::not_leader() const {
 
 static_assert(kLastStoredLevel == kApplyLevel);
 
-Error missing_ability(Ability ability) {
-  if (std::to_underlying(ability) >= kFirstStoredLevel)
-    return {ErrorCode::kNotSupported, "the upgrade of this cluster is not finalized: run 'cairn cluster finalize'"};
-  constexpr const char* kVersions[] = {"0.1.1", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"};  // by apply level
-  const std::string version = kVersions[std::to_underlying(ability) - std::to_underlying(Ability::kJournals)];
-  return {ErrorCode::kNotSupported,
-          "a master is down or runs an older version than " + version + ": see 'cairn master status'"};
-}
-
-bool MasterCore::all_have(Ability ability) const {
-  const uint8_t level = std::to_underlying(ability);
-  return level <= (level >= kFirstStoredLevel ? machine_.counters().level : log_.apply_level());
-}
-
 Task<Result<void>> MasterCore::raise_level() {
   raised_in_term_ = term();
   const Result<ReplyBody> raised = co_await propose(RaiseLevel{.level = kApplyLevel});
@@ -66,11 +52,6 @@ Task<Result<void>> MasterCore::raise_level() {
 
 uint8_t MasterCore::needed_level() const {
   return raised_in_term_ == term() ? kApplyLevel : machine_.counters().level;
-}
-
-Result<void> MasterCore::require(Ability ability) const {
-  if (all_have(ability)) return {};
-  return missing_ability(ability);
 }
 
 Task<Result<ReplyBody>> MasterCore::propose(Command command, bool may_use_reserve) {

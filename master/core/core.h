@@ -17,40 +17,6 @@
 
 namespace cairn {
 
-// What masters can do, and the kApplyLevel from which they can. A leader uses an ability only if all masters have it.
-// docs/internals/formats.md lists the level of each version, and the code that exists only for earlier ones.
-enum class Ability : uint8_t {
-  kJournals = 7,       // changes that mounts report later; also turns, reservations and renames that keep a place
-  kHandovers = 7,      // passing an open chunk to the next writer
-  kServerCare = 7,     // draining, maintenance and labels
-  kAccessRules = 7,    // exports and revoked certificates
-  kMovedReplicas = 8,  // MoveReplicas
-  kTrees = 9,          // trash, snapshots and quotas
-  kIndexedTrees = 10,  // UpgradeTrees, and the fields that need it
-  kLogBackups = 10,    // FinishKeptLog
-  kColdData = 10,      // cold goals and parts
-  kReuseGarbage = 11,  // ReuseGarbage
-  kEvents = 11,        // NoteEvents
-  kCensus = 11,        // TakeCensus
-  kDropBackups = 11,   // DropKeptFile
-  kSealMarks = 11,     // MarkSeals
-  kRemovedLinks = 11,  // KeepRemovedLinks
-  kSequences = 11,     // NoteSequences, and the fields that need it
-  kRateLimits = 11,    // RateLimit in exports and trees
-  kMirrors = 11,       // MirrorOp
-  kKeptSettings = 12,  // KeepRemovedSettings
-  kMirrorFields = 12,  // the changes and fields of mirrors that need CounterRecord::needs_level_12
-  kLocks = 12,         // locked snapshots
-  kChangeLists = 12,   // lists of changes
-  // From here on, the cluster must be finalized, too.
-  kLapses = 13,       // silent sessions keep what they hold
-  kFootprints = 13,   // the log has a superset of each session's leases
-  kDefaultGoal = 13,  // SetDefaultGoal
-};
-
-// kNotSupported. Names the first version with the ability, or the command that finalizes the cluster.
-Error missing_ability(Ability ability);
-
 // They outlive the leader's terms, so that the end of one never waits for a disk. A task may be destroyed while its
 // work runs, so that work must own everything that it uses, except for the Machine.
 struct MasterPools {
@@ -126,15 +92,10 @@ class MasterCore {
   void set_damage(std::string damage) { damage_ = std::move(damage); }
   // The error for requests to a master that does not lead. Names the leader if it is known.
   Error not_leader() const;
-  // Whether all masters of the group have the ability. Up to level 12, false while one has not been heard yet. From 13
-  // on, only the stored level counts, so a true answer never changes.
-  bool all_have(Ability ability) const;
   // Stores this master's apply level, which ends the way back to earlier releases. The caller has checked the servers.
   Task<Result<void>> raise_level();
   // The apply level that a new master needs: the stored one, or one that raise_level() may be about to store.
   uint8_t needed_level() const;
-  // kNotSupported unless all masters have the ability.
-  Result<void> require(Ability ability) const;
   uint64_t term() const { return log_.term(); }
   uint64_t log_time_ms() const { return log_.log_time_ms(); }
   ClusterId cluster() const { return machine_.cluster().cluster; }

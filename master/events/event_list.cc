@@ -54,15 +54,10 @@ void EventList::add(ClusterEvent event) {
   ++first_unstored_;
 }
 
-// A state that needs level 11 has no older master, even if one master has not been heard.
-bool EventList::can_store() const {
-  return core_.machine().counters().needs_level_11 || core_.all_have(Ability::kEvents);
-}
-
 // After a failure, events may be logged twice. That is harmless, because an event's number is its key.
 Task<void> EventList::store() {
   const Semaphore::Permit lock = co_await storing_.lock();
-  while (!unstored_.empty() && can_store()) {
+  while (!unstored_.empty()) {
     NoteEvents note{.first = first_unstored_};
     for (const ClusterEvent& event : unstored_ | std::views::take(kEventsInCommandMax))
       note.records.push_back(encode_event(event));
@@ -87,7 +82,7 @@ Task<Result<EventsReply>> EventList::read() {
   all->merge(added);
   while (all->size() > kEventsMax)
     all->erase(all->begin());
-  EventsReply reply{.stored = can_store()};
+  EventsReply reply{.stored = true};
   for (auto& [key, event] : *all)
     reply.events.push_back(std::move(event));
   co_return reply;

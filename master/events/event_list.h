@@ -33,8 +33,6 @@ class EventList {
   Task<Result<EventsReply>> read();
 
  private:
-  bool can_store() const;
-
   MasterCore& core_;
   Mutex storing_;
   uint64_t first_unstored_ = 0;        // its number in this term

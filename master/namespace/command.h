@@ -457,8 +457,8 @@ struct KeepRemovedSettings {};
 
 // ---------------------------------------------------------------- cold data (ops/parts.cc, ops/adopt_parts.cc)
 
-// Sets the stage of sealed chunks. Skips those whose version or ColdState::since_s has changed. An empty MarkCold is
-// logged before the first cold goal, to lock out masters up to 0.3.0, which would ignore cold goals.
+// Sets the stage of sealed chunks. Skips those whose version or ColdState::since_s has changed. Old logs also have
+// an empty MarkCold, which sets needs_level_10.
 struct MarkCold {
   struct Item {
     ChunkId chunk;

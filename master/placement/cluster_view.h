@@ -36,7 +36,6 @@ struct ServerView {
   uint64_t copying_bytes = 0;        // their size
   uint32_t copies_max = UINT32_MAX;  // the number of repairs that its clients tolerate
 
-  bool builds_parts = true;    // false: it runs 0.3.0 or earlier
   bool several_disks = false;  // it can keep two parts of a chunk on different disks
   uint64_t disk_free_bytes = UINT64_MAX;  // the most that one of its disks has free
 

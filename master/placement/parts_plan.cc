@@ -21,11 +21,11 @@ bool has_space_for_new_part(const ServerView& server) {
 }
 
 bool takes_rebuilt_part(const ServerView& server) {
-  return server.takes_chunks() && server.builds_parts && server.room_bytes() >= kChunkSizeBytes;
+  return server.takes_chunks() && server.room_bytes() >= kChunkSizeBytes;
 }
 
 bool may_ever_take_part(const ServerView& server) {
-  return server.is_in_layout() && server.builds_parts;
+  return server.is_in_layout();
 }
 
 // The free space of a server that is down may be unknown.
@@ -145,8 +145,7 @@ std::optional<PartStep> rebuild_step(const PartRules& rules, const RepairChunk& 
   // A part in its old place makes no machine more crowded than it was.
   for (const auto& [rank, number] : lost) {
     const ServerView* holder = rules.view.find(chunk.replicas[number].server);
-    if (holder != nullptr && holder->is_alive() && holder->builds_parts)
-      return PartStep{.need = need, .number = number, .targets = {holder}};
+    if (holder != nullptr && holder->is_alive()) return PartStep{.need = need, .number = number, .targets = {holder}};
   }
   return std::nullopt;
 }
@@ -276,7 +275,7 @@ bool may_move_part(const ClusterView& view, const PartAim& aim, const RepairChun
                    const ServerView& server) {
   const ServerView* holder = view.find(chunk.replicas[number].server);
   const PartObjection there = objection_to_part(view, aim, chunk, number, server);
-  if (holder == nullptr || !server.builds_parts || there.crowded_machine > 0) return false;
+  if (holder == nullptr || there.crowded_machine > 0) return false;
   return there <= objection_to_part(view, aim, chunk, number, *holder);
 }
 

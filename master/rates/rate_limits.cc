@@ -1,19 +1,15 @@
 #include "master/rates/rate_limits.h"
 
 #include <algorithm>
-#include <fmt/core.h>
 #include <map>
 #include <set>
 #include <utility>
 
 #include "common/namespace/snapshot_inodes.h"
-#include "common/proto/warnings.h"
 #include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
 namespace {
-
-constexpr size_t kRateWarningsMax = 5;
 
 using ExportRates = std::map<InodeId, RateLimit>;
 
@@ -33,10 +29,6 @@ ExportRates export_rates(const Machine& machine, const Sessions::Owner& client) 
 
 Sessions::Owner owner_of(const RpcConnection& connection) {
   return {.certificate = connection.certificate_name(), .peer = connection.peer(), .role = connection.role()};
-}
-
-bool may_be_limited(const Machine& machine, const Sessions::Owner& client) {
-  return machine.counters().trees.rated_trees > 0 || !export_rates(machine, client).empty();
 }
 
 // The limits of all trees above the directory, and that of the nearest export.
@@ -73,7 +65,7 @@ Result<RatesReply> read_rates(const RecordReader& records, const ExportRates& ex
 }  // namespace
 
 bool has_rate_limits(const Machine& machine, const RpcConnection& connection) {
-  return may_be_limited(machine, owner_of(connection));
+  return machine.counters().trees.rated_trees > 0 || !export_rates(machine, owner_of(connection)).empty();
 }
 
 Task<Result<RatesReply>> answer_rates(MasterCore* core, ClientRights* rights, RatesRequest request,
@@ -92,26 +84,6 @@ Task<Result<RatesReply>> answer_rates(MasterCore* core, ClientRights* rights, Ra
   if (!seen) co_return seen.error();
   std::erase_if(reply->inodes, [&](const InodeRates& one) { return !seen->contains(one.inode); });
   co_return reply;
-}
-
-std::vector<Warning> rate_warnings(const Machine& machine, const Sessions& sessions) {
-  std::vector<Warning> warnings;
-  size_t count = 0;
-  for (SessionId id : sessions.ignoring_rates()) {
-    const Result<SessionRecord> session = machine.session(id);
-    if (!session || session->ended || session->mountpoint.empty()) continue;
-    const auto owner = sessions.owners().find(id);
-    const bool limited = may_be_limited(machine, owner == sessions.owners().end() ? Sessions::Owner() : owner->second);
-    if (!limited || ++count > kRateWarningsMax) continue;
-    warnings.push_back(make_warning(WarningCode::kRateLimitsIgnored,
-                                    fmt::format("the mount {}:{} runs {}, which ignores rate limits", session->host,
-                                                session->mountpoint, session->program),
-                                    "upgrade it"));
-  }
-  if (count > kRateWarningsMax)
-    warnings.push_back(make_warning(WarningCode::kRateLimitsIgnored,
-                                    fmt::format("{} more mounts ignore rate limits", count - kRateWarningsMax)));
-  return warnings;
 }
 
 }  // namespace cairn

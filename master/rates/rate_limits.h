@@ -1,12 +1,9 @@
-// The leader's part in rate limits: it tells mounts which ones apply, and names the mounts that cannot enforce them
-// (docs/decisions/042-rate-limits.md).
+// The leader's part in rate limits: it tells mounts which ones apply (docs/decisions/042-rate-limits.md).
 //
 // Loop thread only.
 #pragma once
 
 #include <memory>
-#include <string>
-#include <vector>
 
 #include "common/rpc/rpc.h"
 #include "master/access/client_rights.h"
@@ -20,8 +17,5 @@ bool has_rate_limits(const Machine& machine, const RpcConnection& connection);
 
 Task<Result<RatesReply>> answer_rates(MasterCore* core, ClientRights* rights, RatesRequest request,
                                       std::shared_ptr<RpcConnection> connection);
-
-// For `cairn status`.
-std::vector<Warning> rate_warnings(const Machine& machine, const Sessions& sessions);
 
 }  // namespace cairn

@@ -33,6 +33,7 @@ cairn_library(master_service
     raft_peers.cc
     refresh.cc
     shared_settings.cc
+    upgrade_state.cc
     warning_metrics.cc
     warning_watch.cc
   DEPS cairn::master_core cairn::master_chunks cairn::master_sessions cairn::master_access cairn::master_trees cairn::locks cairn::master_namespace cairn::master_leases

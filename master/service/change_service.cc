@@ -38,7 +38,7 @@ Task<Result<ChangeListsReply>> ChangeService::describe(ChangeListsRequest reques
   const ClientRights::ClientRef client = rights_.restricted(connection);
   if (request.path_below) return find_path(std::move(request), client);
   if (client) ClientRights::limit(*client, request.user);
-  return describe_change_lists(&core_, client ? nullptr : &sessions_, std::move(request));
+  return describe_change_lists(&core_, std::move(request));
 }
 
 Task<Result<ChangeListsReply>> ChangeService::find_path(ChangeListsRequest request, ClientRights::ClientRef client) {

@@ -12,8 +12,8 @@ namespace cairn {
 class ChangeService {
  public:
   // `total_max_bytes`: the limit for all lists together.
-  ChangeService(MasterCore& core, const Sessions& sessions, ClientRights& rights, uint64_t total_max_bytes)
-      : core_(core), sessions_(sessions), rights_(rights), total_max_bytes_(total_max_bytes), readers_(core) {}
+  ChangeService(MasterCore& core, ClientRights& rights, uint64_t total_max_bytes)
+      : core_(core), rights_(rights), total_max_bytes_(total_max_bytes), readers_(core) {}
 
   // Sets the fields that only the leader may set. Call this for each mutation.
   void complete(MutateRequest& request, const RpcConnection& connection) const;
@@ -25,7 +25,6 @@ class ChangeService {
   Task<Result<ChangeListsReply>> find_path(ChangeListsRequest request, ClientRights::ClientRef client);
 
   MasterCore& core_;
-  const Sessions& sessions_;
   ClientRights& rights_;
   const uint64_t total_max_bytes_;
   ChangeReaders readers_;

@@ -57,7 +57,6 @@ void ControlService::add_handlers(MethodTable& methods) {
     certificates_.heard(request.server, *rpc.connection);
     return chunks_.heartbeat(std::move(request));
   });
-  methods.add<ChunkReportRequest>([this](auto request, auto) { return chunks_.chunk_report(std::move(request)); });
   methods.add<RemoveServerRequest>([this](auto request, auto rpc) { return remove_server(request, std::move(rpc)); });
   methods.add<CareForServerRequest>([this](auto request, auto) { return care_for_server(std::move(request)); });
   methods.add<CheckStopRequest>([this](auto request, auto) { return chunks_.check_stop(std::move(request)); });
@@ -119,8 +118,8 @@ Task<Result<SetDefaultGoalReply>> ControlService::set_default_goal(SetDefaultGoa
   const uint8_t kept = std::min(cluster.default_min_copies, request.copies);
   const SetDefaultGoal wanted{.copies = request.copies,
                               .min_copies = request.min_copies != 0 ? request.min_copies : kept};
-  Result<void> able = core_.require(Ability::kDefaultGoal);
-  if (able && (wanted.copies < cluster.default_goal.copies() || wanted.min_copies < cluster.default_min_copies))
+  Result<void> able;
+  if (wanted.copies < cluster.default_goal.copies() || wanted.min_copies < cluster.default_min_copies)
     able = trees_.locks().check_may_endanger(*rpc.connection, "lowering the default goal");
   if (!able) co_return able.error();
   const Result<ReplyBody> done = co_await core_.propose(wanted);
@@ -131,8 +130,8 @@ Task<Result<SetDefaultGoalReply>> ControlService::set_default_goal(SetDefaultGoa
 Task<Result<RevokeReply>> ControlService::revoke(RevokeRequest request, RpcRequest rpc) {
   RevokeReply reply;
   if (!request.name.empty()) {
-    Result<void> able = core_.require(Ability::kAccessRules);
-    if (able && certificates_.may_belong_to_server(request.name))
+    Result<void> able;
+    if (certificates_.may_belong_to_server(request.name))
       able = trees_.locks().check_may_endanger(*rpc.connection, "revoking a name that a server may use");
     if (!able) co_return able.error();
     // The issuer's clock may be ahead.
@@ -208,11 +207,6 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
     std::ranges::move(certificate_warnings(*reply.certificates, core_.world().clock().wall()),
                       std::back_inserter(warnings));
   set_warnings(reply, std::move(warnings));
-  // Only a command of 0.1.0 gets this sentence, so it needs no code.
-  if (request.sessions_max == 0 && reply.more_sessions) {
-    reply.warnings.push_back(std::to_string(reply.sessions.size()) + " of " + std::to_string(reply.sessions_total) +
-                             " sessions are listed: upgrade 'cairn' on this machine to list all");
-  }
   co_return reply;
 }
 

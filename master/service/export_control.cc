@@ -160,10 +160,9 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
   SetExportReply reply;
   ExportRule& rule = request.rule;
   if (!rule.client.empty()) {
-    Result<void> able = core_.require(Ability::kAccessRules);
     const TimePoint reports_until = core_.world().clock().now() + kReportsWait;
     // A new leader cannot recall leases that have not been reported yet. Their mounts would keep the old rights.
-    if (able) able = co_await sessions_.wait_reclaimed(reports_until);
+    const Result<void> able = co_await sessions_.wait_reclaimed(reports_until);
     if (!able) co_return able.error();
     const Result<Semaphore::Permit> turn = co_await turns_.acquire_until(1, core_.world().clock(), reports_until);
     if (!turn) co_return Error(ErrorCode::kOverload, "other changes of exports are still running");
@@ -172,7 +171,6 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
     if (!right) co_return right.error();
     if (rule.groups.size() > kGroupsMax) co_return Error(ErrorCode::kInvalid, "an export can list at most 64 groups");
     if (!rule.rate.is_valid()) co_return Error(ErrorCode::kInvalid, "use a limit of at least 64 KiB per second");
-    if (rule.rate.any() && !core_.machine().counters().needs_level_11) co_return missing_ability(Ability::kRateLimits);
     const ExportRules rules = before ? *before : ExportRules{open_to_all()};
     const std::optional<TimePoint> for_names = rule.directory ? std::nullopt : std::optional(reports_until);
     const Result<void> found = co_await find_directory(rule, for_names);

@@ -14,7 +14,7 @@ namespace cairn {
 
 namespace {
 static_assert(kReleaseLevel == kApplyLevel);
-constexpr const char* kPreviousRelease = "0.6.0";  // the last one with a lower apply level
+constexpr const char* kPreviousRelease = "0.7.0";
 constexpr Duration kLookForObstaclesEvery = std::chrono::seconds(5);
 constexpr size_t kObstaclesNamedMax = 10;
 }  // namespace

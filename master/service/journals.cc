@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "common/base/log.h"
-#include "master/service/older_masters.h"
 
 namespace cairn {
 
@@ -142,7 +141,6 @@ void Journals::forget_gone(SessionId session, const Objects& objects, const Muta
 
 Task<Result<MutationReply>> Journals::take(MutateRequest request, TimePoint deadline) {
   const SessionId session = request.session;
-  if (!sessions_.takes_journals(session)) co_return missing_ability(Ability::kJournals);
   // The session reports with its renewal, concurrently.
   Result<void> said = co_await sessions_.wait_said(session, deadline);
   if (!said) co_return said.error();
@@ -163,10 +161,8 @@ Task<Result<MutationReply>> Journals::take(MutateRequest request, TimePoint dead
   refuse(session, *objects, *journal);
   std::vector<Removals::Hold> removals = open_and_remove(session, *objects, *journal);
   NameTurns::Changes names;
-  for (JournalEntry& entry : journal->entries) {
-    clear_fields_unknown_to_group(core_, entry.op);
+  for (const JournalEntry& entry : journal->entries)
     turns_.add(entry.op, names);
-  }
   turns_.begin(names);
   request.op = std::move(*journal);
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(std::move(request), true);

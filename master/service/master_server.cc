@@ -20,12 +20,14 @@
 #include "master/service/own_group.h"
 #include "master/service/raft_peers.h"
 #include "master/service/shared_settings.h"
+#include "master/service/upgrade_state.h"
 #include "master/service/warning_metrics.h"
 
 namespace cairn {
 
 namespace {
 constexpr Duration kRevokedPeriod = std::chrono::milliseconds(500);
+constexpr Duration kUpgradePause = std::chrono::seconds(1);
 constexpr Duration kEnterGroupPause = std::chrono::milliseconds(500);
 constexpr Duration kHandingOver = std::chrono::seconds(1);
 constexpr Duration kBeforeOpeningAgain = std::chrono::milliseconds(50);
@@ -209,15 +211,12 @@ Task<Result<void>> MasterServer::Impl::ensure_cluster() {
                    .session_ms = static_cast<uint32_t>(settings.session_time / 1ms),
                    .delete_grace_ms = static_cast<uint32_t>(settings.delete_grace / 1ms)};
   // First, so that no crash leaves a new cluster without the level.
-  if (settings.begin_finalized) {
-    const Result<void> raised = co_await core->raise_level();
-    if (!raised) co_return raised.error().in("creating the cluster");
-  }
-  Result<ReplyBody> made = co_await core->propose(std::move(make));
-  // Masters up to 0.2.0 lack TendTrees. A cluster that began with them must index its files when it first needs that.
-  if (made && core->all_have(Ability::kTrees)) made = co_await core->propose(TendTrees{});
+  Result<void> done = co_await core->raise_level();
+  if (!done) co_return done.error().in("creating the cluster");
+  const Result<ReplyBody> made = co_await core->propose(std::move(make));
   if (!made) co_return made.error().in("creating the cluster");
-  co_return Result<void>();
+  done = co_await upgrade_state(core.get());
+  co_return done ? done : done.error().in("creating the cluster");
 }
 
 void MasterServer::Impl::serve() {
@@ -311,7 +310,18 @@ void MasterServer::Impl::leadership(bool leading, Term term) {
 // and chunks.
 Task<void> MasterServer::Impl::start_serving(Term term) {
   Result<void> current = co_await log->read_barrier();
-  if (!current || !serving || !log->leading() || log->term() != term) co_return;
+  const auto leads = [&] { return serving && log->leading() && log->term() == term; };
+  if (!current || !leads()) co_return;
+  for (ErrorCode logged{};;) {
+    current = co_await upgrade_state(core.get());
+    if (!leads()) co_return;
+    if (current) break;
+    // The log's disk is full. The services must not run by the old rules.
+    if (std::exchange(logged, current.code()) != current.code())
+      log_error("master.upgrade_failed", "error={}", quoted(current.error().message()));
+    const Result<void> slept = co_await life.sleep_for(kUpgradePause);
+    if (!slept || !leads()) co_return;
+  }
   services->leadership.begin_term();
   log_info("master.serving", "term={}", term);
 }

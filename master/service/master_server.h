@@ -25,7 +25,6 @@ struct MasterSettings {
   ClusterId cluster;          // of this master's certificate; zero without one: a new cluster gets a random id
   bool join = false;          // if the directory is empty, wait to be added to a group
   std::vector<std::string> group;  // all masters: this one joins them, or creates the cluster; empty: it does neither
-  bool begin_finalized = true;     // false, for tests: a new cluster is like one that was just upgraded from 0.6.0
   Duration finalize_after = std::chrono::days(7);  // of all servers running this release
   Duration election_timeout = std::chrono::milliseconds(500);
   Duration heartbeat = std::chrono::milliseconds(50);

@@ -26,26 +26,20 @@ Task<Result<void>> MetaDecisions::decide(SessionId session, MetaOp& op) {
   if (auto* snapshot = std::get_if<SnapshotOp>(&op)) snapshot->extended = true;
   Result<void> done;
   if (auto* numbers = std::get_if<GrantInodesOp>(&op)) {
-    done = offer_numbers(session, *numbers);
+    numbers->count = static_cast<uint32_t>(std::min<uint64_t>(numbers->count, room_for_inodes() / kRoomPart));
   } else if (auto* grant = std::get_if<GrantChunksOp>(&op)) {
     co_await chunks_.wait_for_servers();
     done = co_await chunks_.place(session, *grant);
   } else if (auto* goal = std::get_if<SetGoalOp>(&op)) {
     done = co_await chunks_.prepare_goals(*goal);
-  } else if (const auto* set = std::get_if<SetTreeOp>(&op); set && (set->bytes_per_second || set->changes_per_second)) {
-    if (!core_.machine().counters().needs_level_11) done = missing_ability(Ability::kRateLimits);
-  } else if (std::holds_alternative<MirrorOp>(op)) {
-    if (!core_.machine().counters().needs_level_11) done = missing_ability(Ability::kMirrors);
   } else if (const auto* restore = std::get_if<RestoreTrashOp>(&op); restore && !restore->user.admin) {
     done = co_await check_trash_user(core_, restore->user, restore->directory, std::vector(1, restore->inode));
   } else if (const auto* purge = std::get_if<PurgeTrashOp>(&op); purge && !purge->user.admin) {
     done = co_await check_trash_user(core_, purge->user, purge->directory, purge->inodes);
   } else if (auto* rename = std::get_if<RenameOp>(&op)) {
-    rename->keeps_place = core_.all_have(Ability::kJournals);  // masters of 0.1.0 lack this field
+    rename->keeps_place = true;
   } else if (auto* commit = std::get_if<CommitOp>(&op)) {
-    if (!core_.all_have(Ability::kJournals)) commit->reservations.clear();  // masters of 0.1.0 lack this field
-    // Mounts up to 0.2.0 have no escrow.
-    commit->without_escrow = !sessions_.takes_orders(session) && core_.machine().counters().trees.rules_version != 0;
+    commit->without_escrow = false;  // only in old logs
     commit->stays_ahead = false;  // only allowed in a journal, for files that are held exclusively
   }
   co_return done;
@@ -66,12 +60,6 @@ Task<Result<void>> MetaDecisions::seal_shared(SessionId session, const MetaOp& o
 uint64_t MetaDecisions::room_for_inodes() const {
   uint64_t taken = core_.machine().counters().inodes + core_.machine().promised_inodes();
   return inodes_max_ - std::min(inodes_max_, taken);
-}
-
-Result<void> MetaDecisions::offer_numbers(SessionId session, GrantInodesOp& grant) const {
-  if (!sessions_.takes_journals(session)) return missing_ability(Ability::kJournals);
-  grant.count = static_cast<uint32_t>(std::min<uint64_t>(grant.count, room_for_inodes() / kRoomPart));
-  return {};
 }
 
 Result<void> MetaDecisions::room_for_inode(const MutateRequest& request) const {

@@ -14,8 +14,8 @@ namespace cairn {
 class MetaDecisions {
  public:
   // `inodes_max`: when there are so many inodes, no more are created.
-  MetaDecisions(MasterCore& core, const LeaseTable& leases, Sessions& sessions, Chunks& chunks, uint64_t inodes_max)
-      : core_(core), leases_(leases), sessions_(sessions), chunks_(chunks), inodes_max_(inodes_max) {}
+  MetaDecisions(MasterCore& core, const LeaseTable& leases, Chunks& chunks, uint64_t inodes_max)
+      : core_(core), leases_(leases), chunks_(chunks), inodes_max_(inodes_max) {}
 
   // Completes the operation.
   Task<Result<void>> decide(SessionId session, MetaOp& op);
@@ -27,11 +27,9 @@ class MetaDecisions {
   Result<void> room_for_inode(const MutateRequest& request) const;
 
  private:
-  Result<void> offer_numbers(SessionId session, GrantInodesOp& grant) const;
 
   MasterCore& core_;
   const LeaseTable& leases_;
-  Sessions& sessions_;
   Chunks& chunks_;
   const uint64_t inodes_max_;
 };

@@ -110,14 +110,8 @@ Task<Result<void>> MetaLeases::wait_told(SessionId session, InodeId inode, TimeP
   co_return Result<void>();
 }
 
-bool MetaLeases::all_lend(InodeId directory) const {
-  return std::ranges::all_of(leases_.holders(directory), [this](const LeaseTable::Holder& holder) {
-    return sessions_.lends_directories(holder.session);
-  });
-}
-
 Task<Result<void>> MetaLeases::take_turn(SessionId session, InodeId directory, TimePoint deadline) {
-  bool takes = turns_.due(session, directory) && sessions_.may_have_directories(session) && all_lend(directory);
+  bool takes = turns_.due(session, directory) && sessions_.may_have_directories(session);
   if (!takes || leases_.exclusive_of(session, directory).duration_ms != 0) co_return Result<void>();
   const Result<Writers::Ticket> ticket = co_await writers_.enter(session, directory, deadline);
   if (!ticket) co_return ticket.error();
@@ -125,7 +119,7 @@ Task<Result<void>> MetaLeases::take_turn(SessionId session, InodeId directory, T
   // A turn only saves time, so nothing waits for reports here.
   if (!sessions_.has_said(session) || !unreported_.knows(directory, InodeUse::kChange)) co_return Result<void>();
   Result<Lease> lease = co_await acquire(session, directory, deadline, true);
-  co_return lease || lease.failed_with(ErrorCode::kNotSupported) ? Result<void>() : Result<void>(lease.error());
+  co_return lease ? Result<void>() : lease.error();
 }
 
 Task<Result<Attributes>> MetaLeases::attributes_of(InodeId inode) {
@@ -229,7 +223,6 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
     co_await turns_.wait_over(inode, deadline);
     able = sessions_.check(session);
     if (!able) co_return able.error();
-    if (!all_lend(inode)) co_return Error(ErrorCode::kNotSupported, "a mount of version 0.1.0 uses this directory");
   }
   if (leases_.withheld(session)) co_return withheld_from(leases_, session);  // before other mounts lose their leases
   const TimePoint recalled_at = core_.world().clock().now();

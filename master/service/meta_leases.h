@@ -66,9 +66,8 @@ class MetaLeases {
   // kIo if the file ends in a chunk that is lost since a dump, and that can return with more synced data. No session
   // may get a lease then: it would keep the old size, and its next append would overwrite that data.
   Task<Result<void>> check_end_known(InodeId inode, TimePoint deadline);
-  bool all_lend(InodeId directory) const;  // all holders support turns
   // The leader must know all holders of the inode.
-  // `turn`: for a turn in a directory; kNotSupported if an older mount prevents it.
+  // `turn`: for a turn in a directory.
   Task<Result<Lease>> acquire(SessionId session, InodeId inode, TimePoint deadline, bool turn = false);
 
   MasterCore& core_;

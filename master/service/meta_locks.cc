@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "common/namespace/operations.h"
-#include "master/service/older_masters.h"
 
 namespace cairn {
 
@@ -41,7 +40,6 @@ Task<Result<MutationReply>> MetaLocks::change(MutateRequest request, TimePoint d
     if (able) co_await locks_.wait_for_turns(inode, std::move(wanted));
   }
   if (!able) co_return able.error();
-  clear_fields_unknown_to_group(core_, request.op);
   LockRequests::Interest release = locker ? LockRequests::Interest() : locks_.releasing(inode);
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(std::move(request), what.frees_space);
   release.reset();

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "common/namespace/access_time.h"
-#include "master/service/older_masters.h"
 
 namespace cairn {
 
@@ -88,7 +87,6 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, CheckR
   Result<Writers::Ticket> move = Writers::Ticket();
   if (moves_an_inode(what)) move = co_await kept_.writers.enter_move(session, request.op, deadline);
   if (!move) co_return move.error();
-  clear_fields_unknown_to_group(core_, request.op);
   // The waits may be long. Meanwhile the client may have repeated the request, and got a refusal. Other operations than
   // those on names go on, because they may write back changes that programs have made earlier.
   if (!what.names.empty()) able = check_rights();
@@ -96,12 +94,6 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, CheckR
 
   std::optional<Removals::Hold> removal;
   if (prepared.losing) removal.emplace(removals_.begin(session, prepared.losing, keeps, request.op));
-  // Possible until the last master of release 0.1.0 in the group is replaced.
-  if (removal && holders->size() > kHoldersListedMax && !core_.all_have(Ability::kJournals)) {
-    co_return Error(ErrorCode::kBusy,
-                    "inode " + to_string(prepared.losing) +
-                        " is open on too many mounts while a master is down or runs an older version than 0.1.1");
-  }
   NameTurns::Changes names;
   kept_.turns.add(request.op, names);
   std::erase_if(names, [&](const RecentNames::Change& change) {

@@ -43,11 +43,11 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       gate_(core, kept, sessions, rights, moves_, leases_),
       files_(core, kept.open_files, sessions, removals_, leases_),
       locks_(core, kept, sessions),
-      decisions_(core, kept.leases, sessions, chunks, inodes_max),
+      decisions_(core, kept.leases, chunks, inodes_max),
       mutations_(core, kept, sessions, chunks, trees, removals_, objects_, leases_, decisions_),
       journals_(core, kept, sessions, chunks, removals_),
       repairs_(core, kept, objects_),
-      changes_(core, sessions, rights, change_lists_bytes) {
+      changes_(core, rights, change_lists_bytes) {
   sessions_.on_stalled([this] { chunks_.excuse_silence(); });
   recalls_.on_released([this](SessionId session, const auto& ids) { chunks_.released(session, ids); });
   recalls_.set_kept_waiting([this](SessionId session) { return chunks_.keeps_waiting(session); });
@@ -147,13 +147,12 @@ void MetaService::add_handlers(MethodTable& methods) {
 // ---------------------------------------------------------------- sessions
 
 namespace {
-// Reports which user the client acts as. If users are mapped, `takes_journals` is false: clients of 0.1.1, which
-// ignore `acts_as`, would create files locally with the wrong owner.
+// Reports which user the client acts as. If that differs between its exports, the client must ask for each change.
 template <class SessionReply>
 void tell_who(const ClientRights::Client& client, SessionReply& reply) {
   std::optional<ActsAs> as = ClientRights::acts_as(client);
-  if (as && reply.takes_journals) reply.acts_as = *as;
-  if (!as || as->squash != ExportRule::Squash::kNobody) reply.takes_journals = false;
+  if (as) reply.acts_as = *as;
+  reply.takes_journals = as.has_value();
 }
 }  // namespace
 

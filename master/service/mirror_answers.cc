@@ -19,14 +19,11 @@ Task<Result<MirrorInfoReply>> answer_mirror_info(MasterCore& core, ClientRights&
                                                  RpcConnection& connection, uint64_t lock_max_ms) {
   if (const ClientRights::ClientRef client = rights.restricted(connection)) ClientRights::limit(*client, request.user);
   const int64_t now = core.world().clock().wall().ns;
-  const bool can_upgrade = core.all_have(Ability::kMirrorFields);  // the next MirrorOp then does
   return core.read([=, request = std::move(request), cluster = core.cluster()](Machine& machine, ReadMode mode) {
-    Result<MirrorInfoReply> info = machine.read(mode, [&](const RecordReader& records) {
-      Result<MirrorInfoReply> reply = read_mirror_info(records, request, cluster, now);
-      if (reply) reply->upgraded = can_upgrade || records.counters().needs_level_12;
-      return reply;
-    });
+    Result<MirrorInfoReply> info = machine.read(
+        mode, [&](const RecordReader& records) { return read_mirror_info(records, request, cluster, now); });
     if (!info) return info;
+    info->upgraded = true;
     info->lock_max_ms = lock_max_ms;
     for (MirrorPin& pin : info->pins) {
       if (!machine.session(pin.session)) pin.session = {};

@@ -16,11 +16,9 @@ namespace {
 constexpr Duration kReadTreesEvery = std::chrono::seconds(10);
 }  // namespace
 
-WarningWatch::WarningWatch(MasterCore& core, const Overview& overview, const Sessions& sessions, Trees& trees,
-                           uint64_t inodes_max)
+WarningWatch::WarningWatch(MasterCore& core, const Overview& overview, Trees& trees, uint64_t inodes_max)
     : core_(core),
       overview_(overview),
-      sessions_(sessions),
       trees_(trees),
       inodes_max_(inodes_max),
       tasks_(core.world().executor(), core.world().clock()) {}
@@ -53,7 +51,6 @@ Task<std::vector<MirrorStatus>> WarningWatch::read_trees() {
 
 std::vector<Warning> WarningWatch::warnings() const {
   std::vector<Warning> all = overview_.warnings();
-  std::ranges::move(rate_warnings(core_.machine(), sessions_), std::back_inserter(all));
   std::ranges::move(disk_warnings(overview_.servers_with_disks()), std::back_inserter(all));
   std::ranges::copy(of_trees_, std::back_inserter(all));  // advice to delete snapshots follows that to add disks
   if (core_.machine().counters().inodes + core_.machine().promised_inodes() >= inodes_max_) {

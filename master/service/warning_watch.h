@@ -16,7 +16,7 @@ namespace cairn {
 
 class WarningWatch {
  public:
-  WarningWatch(MasterCore& core, const Overview& overview, const Sessions& sessions, Trees& trees, uint64_t inodes_max);
+  WarningWatch(MasterCore& core, const Overview& overview, Trees& trees, uint64_t inodes_max);
   void start() { tasks_.spawn(run()); }
 
   // Updates the warnings about snapshots, quotas, exports and mirrors, which may need the disk. Returns the mirrors.
@@ -29,7 +29,6 @@ class WarningWatch {
 
   MasterCore& core_;
   const Overview& overview_;
-  const Sessions& sessions_;
   Trees& trees_;
   const uint64_t inodes_max_;
   std::vector<Warning> of_trees_;

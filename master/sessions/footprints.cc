@@ -120,7 +120,7 @@ void Footprints::recompute(SessionId id, Session& session) {
 
 void Footprints::tend(const std::function<bool(SessionId)>& is_known) {
   const TimePoint now = core_.world().clock().now();
-  if (now < next_tend_ || !core_.all_have(Ability::kFootprints)) return;
+  if (now < next_tend_) return;
   next_tend_ = now + kTendFootprintsPause;
   size_t work = 0;
   for (auto& [id, session] : sessions_) {

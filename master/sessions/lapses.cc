@@ -74,7 +74,7 @@ Duration Lapses::session_time() const {
 }
 
 uint64_t Lapses::grace_ms() const {
-  return core_.all_have(Ability::kLapses) ? static_cast<uint64_t>(grace_ / 1ms) : 0;
+  return static_cast<uint64_t>(grace_ / 1ms);
 }
 
 // ---------------------------------------------------------------- falling silent

@@ -67,8 +67,6 @@ void Sessions::start(std::function<void(std::string)> record_event) {
     kept_.footprints.begin_session(entry.id);
     if (const std::optional<SessionOwner>& owner = entry.session.owner) {
       owners_[entry.id] = {.certificate = owner->certificate, .peer = owner->peer, .role = PeerRole{owner->role}};
-    } else if (!entry.session.mountpoint.empty()) {
-      older_mounts_.insert(entry.id);
     }
   }
   kept_.leases.begin_term(core_.term());
@@ -142,11 +140,6 @@ void Sessions::forget(SessionId session, bool by_itself) {
   kept_.locks.drop_waits(session);
   kept_.nearness.forget_session(session);
   owners_.erase(session);
-  lending_.erase(session);
-  ordered_.erase(session);
-  older_mounts_.erase(session);
-  ignoring_rates_.erase(session);
-  without_origins_.erase(session);
   unaware_.erase(session);
   restarts_.forget(session);
   activity_.forget(session);
@@ -237,22 +230,6 @@ bool Sessions::keeps_journal(SessionId session) const {
   return record && record->keeps_journal;
 }
 
-// Masters of release 0.1.0 cannot apply journals. Once a session has inode numbers, they are part of every master's
-// state. So no master is too old, even if one is down.
-bool Sessions::takes_journals(SessionId session) const {
-  return core_.all_have(Ability::kJournals) || keeps_journal(session);
-}
-
-// Mounts up to 0.2.0 would exceed quotas, and remove directories that have snapshots. So they ask for each change.
-bool Sessions::may_start_journal(SessionId session) const {
-  if (takes_orders(session)) return takes_journals(session);
-  auto restricts = [](const RecordReader& records) -> Result<bool> {
-    const TreeRules rules = records.counters().trees.rules();
-    return rules.tree_limits || rules.owner_limits || !records.snapshots.empty();
-  };
-  return takes_journals(session) && !*core_.machine().read(ReadMode::kMemoryOnly, restricts);
-}
-
 Task<Result<void>> Sessions::wait_known(SessionId session, InodeId inode, InodeUse use, TimePoint deadline) {
   Result<void> able;
   if (!has_said(session)) able = co_await wait_said(session, deadline);
@@ -281,25 +258,8 @@ uint32_t Sessions::grant_time(SessionId session) {
   return kept_.lapses.may_get_time(session) ? kept_.recalls.grant_time(session) : 1;
 }
 
-std::string Sessions::older_mount() const {
-  for (const SessionId id : older_mounts_) {
-    const Result<SessionRecord> session = core_.machine().session(id);
-    if (!session) continue;
-    const std::string mount = "the mount " + session->host + ":" + session->mountpoint;
-    if (!knows_version(id)) return mount + " has not contacted this leader yet";
-    return mount + " runs " + session->program + ": upgrade it";
-  }
-  return {};
-}
-
 Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request,
                                               std::shared_ptr<const RpcConnection> connection) {
-  const ColdCounters cold = core_.machine().counters().cold;
-  if (!request.reads_parts && !request.mountpoint.empty() && cold.coded_chunks() + cold.begun > 0) {
-    log_warning("master.mount_too_old", "host={} program={}", quoted(request.host), quoted(request.program));
-    co_return Error(ErrorCode::kNotSupported, "this cluster has coded files, which " + request.program +
-                                                  " cannot read: upgrade this mount to 0.4.0 or later");
-  }
   const std::string who = " host=" + quoted(request.host) + " mountpoint=" + quoted(request.mountpoint);
   const LogLevel level = request.mountpoint.empty() ? LogLevel::kDebug : LogLevel::kInfo;  // a command
   OpenSession command{.host = std::move(request.host),
@@ -312,19 +272,14 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request,
   kept_.footprints.begin_session(reply->session);
   (void)arrived(reply->session, *connection);
   reply->duration_ms = kept_.recalls.grant_time(reply->session);
-  if (request.sends_origins) co_await log_owner(reply->session);  // mounts before 0.6.0 never lapse
+  co_await log_owner(reply->session);
   if (const Result<void> alive = check(reply->session); !alive) co_return alive.error();
   reply->lapses = kept_.lapses.may_lapse(reply->session);
-  if (request.lends_directories) lending_.insert(reply->session);
-  ordered_[reply->session] = request.takes_orders;
-  if (!request.reads_parts && may_hold(reply->session)) older_mounts_.insert(reply->session);
-  if (!request.limits_rates) ignoring_rates_.insert(reply->session);
-  if (!request.sends_origins) without_origins_.insert(reply->session);
   kept_.nearness.set_session(reply->session, request.place);
   reply->term = core_.term();
   reply->now = core_.world().clock().wall().ns;
   reply->cluster = core_.cluster();
-  reply->takes_journals = may_start_journal(reply->session);
+  reply->takes_journals = true;
   reply->has_cold_data = has_cold_data(core_.machine());
   reply->rules = core_.machine().counters().trees.rules();
   log_at(level, "master.session_opened", "session={}{}", reply->session, who);
@@ -354,19 +309,9 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
     Result<void> counted = co_await count_created(request.session, std::move(request.unanswered));
     if (!counted) co_return counted.error();
   }
-  if (request.sends_origins) co_await log_owner(request.session);
+  co_await log_owner(request.session);
   known = check(request.session);  // it may have been ended in the meantime
   if (!known) co_return known.error();
-  if (request.lends_directories) lending_.insert(request.session);
-  ordered_[request.session] |= request.takes_orders;
-  if (request.reads_parts) older_mounts_.erase(request.session);
-  if (request.limits_rates) {
-    ignoring_rates_.erase(request.session);
-  } else {
-    ignoring_rates_.insert(request.session);
-  }
-  without_origins_.erase(request.session);
-  if (!request.sends_origins) without_origins_.insert(request.session);
   // A dead process cannot cancel its waits for locks, which would look like parts of deadlocks. The new one asks again.
   if (request.restarts.count > restarts_.of(request.session).count) kept_.locks.drop_waits(request.session);
   restarts_.hear(request.session, std::move(request.restarts));
@@ -397,7 +342,7 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
                               .duration_ms = grant_time(request.session),
                               .now = core_.world().clock().wall().ns,
                               .reclaim = unclaimed,
-                              .takes_journals = may_start_journal(request.session),
+                              .takes_journals = true,
                               .watched = activity_.renewed(request.session, request.load),
                               .has_cold_data = has_cold_data(core_.machine()),
                               .lapses = kept_.lapses.may_lapse(request.session)};

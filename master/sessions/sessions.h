@@ -116,20 +116,6 @@ class Sessions {
   // The session now acts as another user. It learns this with its next renewal.
   void has_other_name(SessionId session) { unaware_.insert(session); }
   void knows_its_name(SessionId session) { unaware_.erase(session); }
-  // False for mounts of 0.1.0, which do not support turns in directories: they would keep outdated names.
-  bool lends_directories(SessionId session) const { return lending_.contains(session); }
-  // Whether this leader has answered the session's opening or a renewal. The state has a new session a moment earlier.
-  bool knows_version(SessionId session) const { return ordered_.contains(session); }
-  // False for mounts up to 0.2.0, which neither freeze nor use escrow, and until knows_version().
-  bool takes_orders(SessionId session) const { return knows_version(session) && ordered_.at(session); }
-  // Describes a mount that may be unable to read coded chunks, with the remedy. Empty: there is none.
-  std::string older_mount() const;
-  // Sessions that have contacted this leader, and do not enforce rate limits.
-  const std::set<SessionId>& ignoring_rates() const { return ignoring_rates_; }
-  // Likewise those that send no Origin for lists of changes.
-  const std::set<SessionId>& without_origins() const { return without_origins_; }
-  // Its journals can be logged: every master of the group can apply them.
-  bool takes_journals(SessionId session) const;
 
   // Called when this process did not run for a while: timeouts for others must begin again.
   void on_stalled(std::function<void()> callback) { stalled_ = std::move(callback); }
@@ -148,7 +134,6 @@ class Sessions {
   Task<Result<void>> end(SessionId session);
   Task<void> fence(SessionId session);
   void forget(SessionId session, bool by_itself);
-  bool may_start_journal(SessionId session) const;
   void has_claimed(SessionId session);
   void continue_page_writes();
   Task<void> log_owner(SessionId session);
@@ -157,12 +142,7 @@ class Sessions {
 
   MasterCore& core_;
   Kept& kept_;
-  std::set<SessionId> lending_;  // lends_directories()
   std::set<SessionId> unaware_;  // has_other_name()
-  std::unordered_map<SessionId, bool> ordered_;      // takes_orders()
-  std::set<SessionId> older_mounts_;                 // have not said that they read parts
-  std::set<SessionId> ignoring_rates_;
-  std::set<SessionId> without_origins_;
   std::set<InodeId> writing_;  // HeldLease::writing; until all holders of the inode are known
   struct Renewal {
     SessionId session;

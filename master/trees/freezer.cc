@@ -31,28 +31,16 @@ void Freezer::Turn::end() {
   permit_ = {};
 }
 
-// A mount's version is unknown while its session is being opened, or if another master has taken over and opened it.
-// Such a mount must be neither refused nor left out, so the attempt fails, and freeze() repeats it.
-Result<std::set<SessionId>> Freezer::mounts(const TreeScope& scope) const {
+std::set<SessionId> Freezer::mounts() const {
   std::set<SessionId> found;
   for (const SessionEntry& entry : core_.machine().sessions()) {
-    if (entry.session.ended || entry.session.mountpoint.empty()) continue;
-    if (!sessions_.knows_version(entry.id))
-      return Error(ErrorCode::kOverload, "the mount " + orders_.name_of(entry.id) + " is still starting");
-    if (sessions_.takes_orders(entry.id)) {
-      found.insert(entry.id);
-    } else if (!scope.is_everything()) {
-      return Error(ErrorCode::kNotSupported, "the mount " + orders_.name_of(entry.id) +
-                                                 " runs an older version than 0.3.0 (" + entry.session.program +
-                                                 "): upgrade it, and mount again");
-    }
+    if (!entry.session.ended && !entry.session.mountpoint.empty()) found.insert(entry.id);
   }
   return found;
 }
 
 Task<Result<std::set<SessionId>>> Freezer::find_writers(TreeScope scope, std::set<SessionId> known) {
-  Result<std::set<SessionId>> found = mounts(scope);
-  if (!found) co_return found;
+  Result<std::set<SessionId>> found = mounts();
   std::erase_if(*found, [&](SessionId session) { return known.contains(session); });
   std::set<SessionId> silent;
   for (const SessionId session : scope.is_everything() ? lapses_.silent() : std::set<SessionId>())
@@ -170,8 +158,7 @@ Task<void> Freezer::announce(TreeScope scope) {
   orders_.announce();
   std::set<SessionId> all;
   for (const SessionEntry& entry : core_.machine().sessions()) {
-    if (sessions_.may_hold(entry.id) && sessions_.takes_orders(entry.id) && !lapses_.is_silent(entry.id))
-      all.insert(entry.id);
+    if (sessions_.may_hold(entry.id) && !lapses_.is_silent(entry.id)) all.insert(entry.id);
   }
   Result<std::set<SessionId>> writers = all;
   if (sessions_.unreported().only_lapsed()) writers = co_await search_.find(std::move(scope), all);

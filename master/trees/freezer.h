@@ -45,8 +45,7 @@ class Freezer {
   // Takes the turn, and freezes the mounts that write in the scope. kOverload names the mount that has held it up. All
   // sessions must have reported their leases.
   //
-  // A snapshot fails with kNotSupported if a mount of an older version than 0.3.0 is connected. For new rules, the
-  // scope is everything: all mounts freeze, and those of older versions go on working.
+  // For new rules, the scope is everything: all mounts freeze.
   //
   // The freeze is a need of this urgency for each silent mount that writes in the scope.
   Task<Result<void>> freeze(Turn& turn, TreeScope scope, Urgency urgency, TimePoint deadline);
@@ -54,7 +53,7 @@ class Freezer {
   Task<void> announce(TreeScope scope);
 
  private:
-  Result<std::set<SessionId>> mounts(const TreeScope& scope) const;
+  std::set<SessionId> mounts() const;
   // Leaves out the mounts in `known`.
   Task<Result<std::set<SessionId>>> find_writers(TreeScope scope, std::set<SessionId> known);
   Task<Result<void>> wait_recovered(TreeScope scope, TimePoint deadline);

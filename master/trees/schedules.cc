@@ -78,7 +78,7 @@ Task<Result<MutationReply>> Schedules::make(std::vector<InodeId> directories, Du
       co_await gate_.enter(pass, directories, TreeScope::below(directories), Urgency::kCanWait, clock.now() + limit);
   if (!entered) co_return entered.error();
   MakeSnapshots command{std::move(directories), scheduled_name(clock.wall().ns), pass.sessions_below(),
-                        locks_.usable_max_ms()};
+                        locks_.max_ms()};
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(std::move(command));
   co_return reply;
 }

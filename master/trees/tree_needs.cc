@@ -15,24 +15,6 @@ TreeNeeds needs_of(const SetQuotaOp& op, bool freezes) {
           .tree = op.account.kind == AccountKind::kTree ? op.directory : kRootInode};
 }
 
-TreeNeeds needs_of(const CreateTreeOp& op, bool freezes) {
-  using enum TreeNeeds::Gate;
-  return {.upgrades_trash = op.trash_ms > 0u, .gate = freezes ? kFreezeAll : kSkip};
-}
-
-TreeNeeds needs_of(const SetTreeOp& op, bool /*freezes*/) {
-  using enum TreeNeeds::Masters;
-  return {.masters = op.trash_limit_ms ? kIndexedTrees : kTrees, .upgrades_trash = op.trash_ms > 0u};
-}
-
-TreeNeeds needs_of(const ClaimOp& /*op*/, bool /*freezes*/) {
-  return {.masters = TreeNeeds::Masters::kIndexedTrees};
-}
-
-TreeNeeds needs_of(const SetChangeListOp& /*op*/, bool /*freezes*/) {
-  return {.masters = TreeNeeds::Masters::kChangeLists};
-}
-
 TreeNeeds needs_of(const SnapshotOp& op, bool freezes) {
   using enum TreeNeeds::Gate;
   return {.gate = freezes ? kFreezeTree : kEnter, .tree = op.directory, .changes_snapshots = true};
@@ -49,13 +31,10 @@ TreeNeeds needs_of(const CloneTreeOp& op, bool freezes) {
 // but a mirror takes a chunk with the same id for unchanged.
 TreeNeeds needs_of(const MirrorOp& op, bool freezes) {
   using enum TreeNeeds::Gate;
-  using enum TreeNeeds::Masters;
-  // Masters of 0.5.0 cannot decode the later changes.
-  const TreeNeeds::Masters masters = op.change > MirrorChange::kForget ? kMirrorFields : kIndexedTrees;
-  if (!op.user.admin || !changes_snapshots(op.change)) return {.masters = masters};
+  if (!op.user.admin || !changes_snapshots(op.change)) return {};
   const bool takes_state = op.change != MirrorChange::kRevert && op.change != MirrorChange::kResync;
   const TreeNeeds::Gate freeze = takes_state ? kFreezeRecovered : kFreezeTree;
-  return {.masters = masters, .gate = freezes ? freeze : kEnter, .tree = op.directory, .changes_snapshots = true};
+  return {.gate = freezes ? freeze : kEnter, .tree = op.directory, .changes_snapshots = true};
 }
 }  // namespace
 

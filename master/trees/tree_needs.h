@@ -11,8 +11,6 @@
 namespace cairn {
 
 struct TreeNeeds {
-  // The Ability without which the operation is refused. Each includes the previous ones.
-  enum class Masters : uint8_t { kTrees, kIndexedTrees, kMirrorFields, kChangeLists };
   // How the operation passes the SnapshotGate. All except kSkip need the complete name index.
   enum class Gate : uint8_t {
     kSkip,
@@ -22,8 +20,6 @@ struct TreeNeeds {
     kFreezeAll,        // except the silent mounts that write nothing below `tree`
   };
 
-  Masters masters = Masters::kTrees;
-  bool upgrades_trash = false;
   Gate gate = Gate::kSkip;
   InodeId tree = {};
   bool changes_snapshots = false;  // of `tree`

@@ -19,7 +19,6 @@ struct TreeSituation {
   std::map<InodeId, std::string> failures;  // of schedules, by directory
   uint64_t log_time_ms = 0;
   uint64_t lock_max_ms = 0;
-  bool has_old_server = false;  // a chunkserver up to 0.5.0 is registered
 
   // Whether freeing so much per copy would help. No warning advises deleting data for less.
   bool is_worth_freeing(uint64_t bytes) const { return nearly_full && bytes > free_bytes / 100; }

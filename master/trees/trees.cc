@@ -104,49 +104,15 @@ Result<Semaphore::Permit> Trees::admit(MetaOp& op) {
   Semaphore::Permit permit;
   const auto* create = std::get_if<CreateTreeOp>(&op);
   if (!create && !std::holds_alternative<SetQuotaOp>(op)) return permit;
-  const auto decide = [&op](const RecordReader& records) { return decide_quota_freeze(records, op); };
+  const auto decide = [&op](const RecordReader& records) {
+    decide_quota_freeze(records, op);
+    return Result<void>();
+  };
   const Result<void> decided = core_.machine().read(ReadMode::kMemoryOnly, decide);
   if (!decided) return decided.error();
   if (create && create->first_limits && !first_limits_.try_acquire(1, permit))
     return Error(ErrorCode::kOverload, "the mounts are still learning of the cluster's first quota");
   return permit;
-}
-
-// Masters up to 0.2.0 cannot apply these operations. Once the state has a name index, every master knows them, even
-// if it is down.
-Task<Result<void>> Trees::begin_using() {
-  if (core_.machine().counters().trees.name_index != NameIndex::kOff) co_return Result<void>();
-  if (!core_.all_have(Ability::kTrees)) co_return missing_ability(Ability::kTrees);
-  Result<ReplyBody> begun = co_await core_.propose(TendTrees{});
-  work_.notify_all();
-  co_return begun ? Result<void>() : begun.error();
-}
-
-// Does nothing while a master may still run 0.3.0.
-Task<Result<void>> Trees::upgrade() {
-  const TreeCounters trees = core_.machine().counters().trees;
-  if (trees.upgraded || !(trees.needs_level_10 || core_.all_have(Ability::kIndexedTrees))) co_return Result<void>();
-  Result<ReplyBody> done = co_await core_.propose(UpgradeTrees{});
-  co_return done ? Result<void>() : done.error();
-}
-
-// Lets the trash keep as much as all masters can: 0.4.0 lacks removed links, and 0.5.0 the settings of directories.
-Task<Result<void>> Trees::upgrade_trash() {
-  const CounterRecord counters = core_.machine().counters();
-  if (!counters.trees.upgraded) co_return Result<void>();
-  Result<ReplyBody> done = ReplyBody{EmptyReply{}};
-  if (!counters.trees.keeps_links && (counters.needs_level_11 || core_.all_have(Ability::kRemovedLinks)))
-    done = co_await core_.propose(KeepRemovedLinks{});
-  if (!done) co_return done.error();
-  Result<void> upgraded = co_await upgrade_to_level_12();
-  co_return upgraded;
-}
-
-// Does nothing while a master may still run 0.5.0.
-Task<Result<void>> Trees::upgrade_to_level_12() {
-  if (core_.machine().counters().needs_level_12 || !core_.all_have(Ability::kKeptSettings)) co_return Result<void>();
-  const Result<ReplyBody> done = co_await core_.propose(KeepRemovedSettings{});
-  co_return done ? Result<void>() : done.error();
 }
 
 // The state machine checks this, too. But users without the right must not be able to freeze all mounts.
@@ -172,16 +138,8 @@ Task<Result<void>> Trees::check_user(const MetaOp& op) {
 
 Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoint deadline) {
   const TreeNeeds needs = tree_needs(op);
-  Result<void> done = co_await begin_using();
-  if (done) done = co_await upgrade();
-  if (done && needs.upgrades_trash) done = co_await upgrade_trash();
-  const bool needs_lists = needs.masters == TreeNeeds::Masters::kChangeLists;
-  if (done && (needs_lists || SnapshotLocks::asks_for_lock(op))) done = co_await upgrade_to_level_12();
-  if (done) done = locks_.limit(op);
+  Result<void> done = locks_.limit(op);
   if (!done) co_return done;
-  if (needs_lists && !core_.machine().counters().needs_level_12) co_return missing_ability(Ability::kChangeLists);
-  if (needs.masters >= TreeNeeds::Masters::kIndexedTrees && !core_.machine().counters().trees.upgraded)
-    co_return missing_ability(Ability::kIndexedTrees);
   if (auto* mirror = std::get_if<MirrorOp>(&op)) {
     done = co_await prepare_mirror(*mirror, needs, pass, deadline - kAnswerMargin);
     co_return done;
@@ -211,11 +169,7 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
 }
 
 Task<Result<void>> Trees::prepare_mirror(MirrorOp& op, TreeNeeds needs, SnapshotGate::Pass& pass, TimePoint deadline) {
-  const Result<void> upgraded = co_await upgrade_to_level_12();
-  if (!upgraded) co_return upgraded;
   const CounterRecord counters = core_.machine().counters();
-  if (needs.masters == TreeNeeds::Masters::kMirrorFields && !counters.needs_level_12)
-    co_return missing_ability(Ability::kMirrorFields);
   if (Result<void> sound = MirrorExpiry::check_rules(op); !sound) co_return sound;
   if (needs.gate == TreeNeeds::Gate::kSkip) co_return Result<void>();
   if (counters.trees.name_index != NameIndex::kComplete) co_return name_index_incomplete(counters);
@@ -309,8 +263,7 @@ Task<std::vector<Warning>> Trees::warnings() {
                           .trash_purged_early = tending_.has_purged_early(),
                           .failures = {},
                           .log_time_ms = core_.log_time_ms(),
-                          .lock_max_ms = locks_.max_ms(),
-                          .has_old_server = locks_.has_old_server()};
+                          .lock_max_ms = locks_.max_ms()};
   for (const auto& [directory, failure] : schedules_.failures())
     situation.failures[directory] = failure.reason;
   auto ask = [situation](Machine& machine, ReadMode mode) {
@@ -332,14 +285,6 @@ Task<void> Trees::rest(Duration time) {
 Task<void> Trees::tend() {
   for (bool busy = false;;) {
     co_await rest(busy ? kStepPause : kTreesIdle);
-    auto needs_upgrade = [](const RecordReader& records) -> Result<bool> {
-      const TreeCounters& trees = records.counters().trees;
-      return !records.accounts.empty() || trees.trash_trees > 0 || trees.trash_entries > 0;
-    };
-    if (*core_.machine().read(ReadMode::kMemoryOnly, needs_upgrade)) (void)co_await upgrade();  // or in the next round
-    if (core_.machine().counters().trees.trash_trees > 0) (void)co_await upgrade_trash();
-    const TreeRules rules = core_.machine().counters().trees.rules();
-    if (rules.tree_limits || rules.owner_limits) (void)co_await upgrade_to_level_12();  // for keeps_escrow()
     busy = co_await tending_.step();
   }
 }

@@ -56,10 +56,6 @@ class Trees {
   Task<std::vector<Warning>> warnings();
 
  private:
-  Task<Result<void>> begin_using();
-  Task<Result<void>> upgrade();
-  Task<Result<void>> upgrade_trash();
-  Task<Result<void>> upgrade_to_level_12();
   Task<Result<void>> check_user(const MetaOp& op);
   Task<Result<void>> prepare_mirror(MirrorOp& op, TreeNeeds needs, SnapshotGate::Pass& pass, TimePoint deadline);
   Task<Result<void>> enter_gate(TreeNeeds needs, SnapshotGate::Pass& pass, Urgency urgency, TimePoint deadline);

@@ -148,10 +148,8 @@ TEST_F(Clone, ItsCopiesAreKeptWhileTheLeaderWaitsForADiskThatHangs) {
   expect_runs(cluster, 1, "b", "aya");
 }
 
-TEST_F(Clone, APrivateCopyNeedsNoMoreCopiesThanItsGoalInAnUpgradedCluster) {
-  SimClusterOptions options;
-  options.master.begin_finalized = false;
-  SimCluster cluster(44, options);
+TEST_F(Clone, APrivateCopyNeedsNoMoreCopiesThanItsGoal) {
+  SimCluster cluster(44, {});
   ASSERT_TRUE(cluster.start());
   expect_done(cluster.run<Result<void>>(0, [](FS& fs) { return write_filled_file(fs, "a", 'a'); }), "write");
   ColdUser user(cluster);

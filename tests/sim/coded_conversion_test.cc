@@ -133,22 +133,6 @@ TEST_F(Conversion, NeedsThreeMachines) {
   EXPECT_THAT(warnings(), HasSubstr("4+2 needs 3 machines"));
 }
 
-TEST_F(Conversion, WaitsForMountsOfEarlierReleasesAndThenRefusesThem) {
-  start(quickly(3));
-  make("f");
-  const OpenSessionRequest old{.host = "attic", .mountpoint = "/old", .program = "cairn 0.3.0"};
-  const auto open_old = [&] { return user().run(ask_server(user().node(), cluster().addresses().front(), old)); };
-  set_cold_goal("f", {});
-  ASSERT_TRUE(open_old());
-  set_cold_goal("f");
-  ASSERT_TRUE(soon([&] { return all_are(ColdForm::kWaiting); }));
-  pass(2s);
-  EXPECT_THAT(warnings(), HasSubstr("attic:/old runs cairn 0.3.0"));
-  EXPECT_FALSE(chunk_of("f").chunk.parts);
-  ASSERT_TRUE(soon([&] { return all_are(ColdForm::kCoded); }));  // its session has expired
-  EXPECT_TRUE(open_old().failed_with(ErrorCode::kNotSupported));
-}
-
 TEST_F(Conversion, GivesWayToAWriter) {
   start(quickly(6));
   make("f");

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/base/part_id.h"
+#include "common/proto/warnings.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "tests/sim/cold_user.h"
 #include "tests/sim/end_to_end.h"
@@ -178,7 +179,7 @@ class CodedTest : public testing::Test {
         soon([&] { return cluster().chunk_server(server) && cluster().chunk_server(server)->reported_to() > 0; }));
   }
   StatusReply status() { return user().ask(StatusRequest{}).value(); }
-  std::string warnings() { return fmt::format("{}", fmt::join(status().warnings, "\n")); }
+  std::string warnings() { return fmt::format("{}", fmt::join(sentences_of(status().coded_warnings), "\n")); }
 
   std::map<std::string, File> files_;
 

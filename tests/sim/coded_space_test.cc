@@ -77,7 +77,7 @@ class CodedSpace : public CodedTest {
   }
   // Empty if the status has no such warning.
   std::string warning_of(WarningCode code) {
-    for (const Warning& warning : warnings_of(status())) {
+    for (const Warning& warning : status().coded_warnings) {
       if (has_code(warning, code)) return sentence_of(warning);
     }
     return {};
@@ -220,7 +220,7 @@ TEST_F(CodedSpace, MaintenanceIsNoReasonToDeleteSnapshots) {
   }
   pass(20s);
   const StatusReply reply = status();
-  for (const std::string& warning : reply.warnings)
+  for (const std::string& warning : sentences_of(reply.coded_warnings))
     EXPECT_FALSE(warning.contains("the cluster is nearly full")) << warning;
 }
 

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "common/proto/warnings.h"
 #include "master/core/dump_maker.h"
 #include "master/namespace/keys.h"
 #include "tests/sim/damaged_block.h"
@@ -80,7 +81,9 @@ class DamagedTables : public RepairFixture {
   bool wait_for_stop() {
     return cluster_->simulator().run_until([this] { return !cluster_->fatal().empty(); }, 10s);
   }
-  std::string warnings() { return testing::PrintToString(ask(*cluster_, "master:9400", StatusRequest{}).warnings); }
+  std::string warnings() {
+    return testing::PrintToString(sentences_of(ask(*cluster_, "master:9400", StatusRequest{}).coded_warnings));
+  }
 
   std::unique_ptr<SimCluster> cluster_;
 };

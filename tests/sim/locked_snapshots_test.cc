@@ -35,11 +35,10 @@ using IntrudersMethods = std::tuple<
     ExamineRequest, ExportRequest, RestoreStatusRequest, AcceptRestoreRequest, ListLocksRequest, BreakLocksRequest,
     WhyRequest, RepairMetadataRequest, CheckServerRequest, EventsRequest, LockedSnapshotsRequest, MutateRequest,
     FinalizeRequest, SetDefaultGoalRequest, OpenSessionRequest, CloseSessionRequest, AskSpaceRequest>;
-using ServersMethods =
-    std::tuple<RaiseVersionRequest, CopyChunkRequest, SealChunkRequest, DeleteChunksRequest, CloneChunkRequest,
-               StatChunksRequest, SetDiskRequest, BuildChunkRequest, CheckPartsRequest, MeasureChunkRequest,
-               VerifyChunkRequest, RegisterServerRequest, HeartbeatRequest, ChunkReportRequest, UnlockSnapshotsRequest,
-               ListChunksRequest, ReadKeptDumpRequest>;
+using ServersMethods = std::tuple<RaiseVersionRequest, CopyChunkRequest, SealChunkRequest, DeleteChunksRequest,
+                                  CloneChunkRequest, StatChunksRequest, SetDiskRequest, BuildChunkRequest,
+                                  CheckPartsRequest, MeasureChunkRequest, VerifyChunkRequest, RegisterServerRequest,
+                                  HeartbeatRequest, UnlockSnapshotsRequest, ListChunksRequest, ReadKeptDumpRequest>;
 
 // What an intruder knows.
 struct Victim {
@@ -190,7 +189,7 @@ class LockedSnapshots : public RepairFixture {
     cluster_.simulator().run_for(6s);
     const StatusReply status = intruder_.ask(StatusRequest{}).value();
     return static_cast<size_t>(std::ranges::count_if(
-        warnings_of(status), [](const Warning& one) { return has_code(one, WarningCode::kLockingWeakened); }));
+        status.coded_warnings, [](const Warning& one) { return has_code(one, WarningCode::kLockingWeakened); }));
   }
   void send_everything(const Victim& victim) {
     const auto mutate = [&]<size_t... kIndex>(std::index_sequence<kIndex...>) {

@@ -56,7 +56,7 @@ class EveryLoss : public testing::TestWithParam<bool> {
 
   void start(bool lapses) {
     SimClusterOptions options{.mounts = 2, .client = {.names_local = true, .clone_min_bytes = 1}};
-    options.master.begin_finalized = lapses;
+    if (!lapses) options.master.session_grace = {};
     options.before_mount = [this](size_t mount, ClientOptions& client) {
       if (mount != 0) return;
       if (!memory_file_) memory_file_ = OwnedFile(*StateMemory::create(client.write_buffer_bytes));

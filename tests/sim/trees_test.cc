@@ -221,8 +221,8 @@ TEST_F(Trees, TheLeaderMayDieAtAnyMomentOfASnapshot) {
   }
 }
 
-// The state has a new session a moment before the leader learns its version. Found by `--trees --seed 770856688`.
-TEST_F(Trees, AMountThatIsJustStartingIsNotTakenForAnOlderOne) {
+// The state has a new session a moment before its mount learns of it.
+TEST_F(Trees, AMountThatIsJustStartingDoesNotFailASnapshot) {
   cluster_ = std::make_unique<SimCluster>(
       1, SimClusterOptions{.mounts = 2, .simulator = {.pool_min = 50ms, .pool_max = 50ms}});
   ASSERT_TRUE(cluster_->start());
@@ -235,14 +235,6 @@ TEST_F(Trees, AMountThatIsJustStartingIsNotTakenForAnOlderOne) {
   cluster_->start_mount(1);
   ASSERT_TRUE(simulator().run_until([&] { return machine.session(next).has_value(); }, 5s));
   change(SnapshotOp{.name = "second"});
-}
-
-// A master of 0.3.0 would ignore the new fields of the snapshot, but stops at UpgradeTrees.
-TEST_F(Trees, AreUpgradedBeforeTheirFirstSnapshot) {
-  start();
-  EXPECT_FALSE(cluster_->machine().counters().trees.upgraded);
-  change(SnapshotOp{.name = "s"});
-  EXPECT_TRUE(cluster_->machine().counters().trees.upgraded);
 }
 
 TEST_F(Trees, ANewLeaderContinuesASchedule) {

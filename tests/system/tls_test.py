@@ -347,10 +347,10 @@ def a_role_opens_its_methods_and_no_others(cluster):
     cluster.up()
     # Numbers as in common/proto/methods.h and master/service/raft_peers.h.
     for role, program, closed, open_ in (
-            ("client", "master", (200, 201, 202, 252, 254, 255, 256, 260, 261, 270, 271, 272, 280, 281, 282, 297), (5, 250, 253)),
-            ("admin", "master", (200, 201, 202, 270, 271, 272, 297), (5, 250, 253, 256, 260, 261)),
+            ("client", "master", (200, 201, 252, 254, 255, 256, 260, 261, 270, 271, 272, 280, 281, 282, 297), (5, 250, 253)),
+            ("admin", "master", (200, 201, 270, 271, 272, 297), (5, 250, 253, 256, 260, 261)),
             ("chunkserver", "master", (1, 4, 5, 21, 250, 251, 252, 254, 255, 256, 260, 261, 270, 271, 272, 280), (200, 253)),
-            ("master", "master", (200, 201, 202), (5, 253, 254, 260, 271, 297)),
+            ("master", "master", (200, 201), (5, 253, 254, 260, 271, 297)),
             ("client", "chunkserver-1", (150, 151, 152, 153, 154, 155, 160, 283, 284), (102,)),
             ("chunkserver", "chunkserver-1", (150, 151, 152, 153, 154, 155, 283, 284), (102, 103)),
             ("master", "chunkserver-1", (), (102, 155))):

@@ -12,7 +12,7 @@ namespace cairn {
 Result<void> check_can_lock(const MountedDirectory& directory, uint64_t lock_ms) {
   if (lock_ms == 0) return {};
   const Result<TreeInfoReply> settings = directory.settings();
-  return settings ? check_lock_length(lock_ms, settings->lock_max_ms) : settings.error();
+  return settings ? check_lock_length(lock_ms, settings->lock_max_ms.value_or(0)) : settings.error();
 }
 
 Result<uint64_t> lock_snapshot(const MountedDirectory& directory, const std::string& name, uint64_t lock_ms) {

@@ -24,7 +24,7 @@ std::string reason_of(const Error& error, const std::string& address) {
 }
 
 bool is_refusal(ErrorCode code) {
-  return code == ErrorCode::kUnauthorized || code == ErrorCode::kWrongCluster;
+  return code == ErrorCode::kUnauthorized || code == ErrorCode::kWrongCluster || code == ErrorCode::kProtocol;
 }
 }  // namespace
 

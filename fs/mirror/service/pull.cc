@@ -54,7 +54,7 @@ Task<Result<SiteInfo>> take_for_pull(Site& site, const PullOptions* options, boo
 Result<void> check_lock_option(const PullOptions& options, const SiteInfo& info) {
   if (options.once && !options.keep && !info.keep)
     return Error(ErrorCode::kInvalid, fmt::format("--once --lock needs --keep, such as --keep {}", kDefaultKeep));
-  return check_lock_length(options.lock_ms.value_or(0), info.lock_max_ms);
+  return check_lock_length(options.lock_ms.value_or(0), info.lock_max_ms.value_or(0));
 }
 
 // The masters warn of a comparison that never reaches the end, so one that is switched off must lose its place.

@@ -19,7 +19,6 @@ struct BackupFacts {
   std::vector<KeptFile> files;  // the readable ones, the oldest first
   Duration interval{};          // changes must be in a backup after this time
   Duration dump_period{};       // the shortest time between dumps that keeps their cost small
-  bool may_keep_logs = false;   // all masters know FinishKeptLog
   int64_t now_ns = 0;
   LogIndex files_changed_at = 0;
   LogIndex first = 0, checkpoint = 0, applied = 0;  // of this master's log
@@ -29,7 +28,7 @@ class BackupPlan {
  public:
   explicit BackupPlan(BackupFacts facts);
 
-  bool uses_logs() const { return facts_.may_keep_logs && facts_.dump_period > facts_.interval; }
+  bool uses_logs() const { return facts_.dump_period > facts_.interval; }
   // Whether a backup of the log would continue what a rescue can use.
   bool log_continues() const { return uses_logs() && usable_ && next_log_from() <= usable_->index; }
   bool dump_is_due() const;

@@ -22,7 +22,7 @@ constexpr Duration kLostPause = std::chrono::seconds(1);
 }  // namespace
 
 Task<Result<size_t>> drop_lost_backups(ChunkRoom* room) {
-  if (room->core.machine().counters().lost == 0 || !room->core.all_have(Ability::kDropBackups)) co_return size_t{0};
+  if (room->core.machine().counters().lost == 0) co_return size_t{0};
   struct Lost {
     std::vector<KeptFile> files;
     bool has_readable_dump = false;
@@ -81,7 +81,6 @@ BackupPlan Backups::plan() const {
   return BackupPlan({.files = files_,
                      .interval = interval(),
                      .dump_period = std::chrono::milliseconds(period_ms),
-                     .may_keep_logs = counters.trees.needs_level_10 || room_.core.all_have(Ability::kLogBackups),
                      .now_ns = room_.clock().wall().ns,
                      .files_changed_at = machine.files_changed_at(),
                      .first = log.first,

@@ -17,7 +17,7 @@
 namespace cairn {
 
 // Removes the backups that have lost a chunk, if they are unfinished or replaced: their chunks would count as lost
-// data. Returns how many have lost one. Does nothing while a master up to 0.4.0 is in the group.
+// data. Returns how many have lost one.
 Task<Result<size_t>> drop_lost_backups(ChunkRoom* room);
 
 class Backups {

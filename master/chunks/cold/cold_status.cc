@@ -15,7 +15,6 @@ ColdStatus cold_status(const ChunkRoom& room, const SurvivalWatch& survival, con
   const auto number = static_cast<uint8_t>(named == labels.end() ? 0 : named - labels.begin() + 1);
   const Result<SurvivalFacts> facts = survival.facts();
   const std::optional<Losses> losses = facts ? losses_of_coded(*facts, number) : std::nullopt;
-  const bool survives_two = losses && (view.is_one_machine() ? losses->chunkservers : losses->machines) >= 2;
   return {.warm_bytes = cold.bytes_in(ColdForm::kWarm),
           .copies_bytes = cold.bytes_in(ColdForm::kCopies),
           .waiting_bytes = cold.bytes_in(ColdForm::kWaiting),
@@ -25,9 +24,7 @@ ColdStatus cold_status(const ChunkRoom& room, const SurvivalWatch& survival, con
           .decoding_bytes = cold.bytes_in(ColdForm::kDecoding),
           .parts_bytes = cold.parts_bytes,
           .after_ms = static_cast<uint64_t>(cold_after(room) / std::chrono::milliseconds(1)),
-          .parts_per_machine = static_cast<uint8_t>(survives_two ? 1 : 2),
           .one_machine = view.is_one_machine(),
-          .disks_apart = losses && losses->disks >= 2,
           .obstacle = coding_obstacle(room),
           .survives = losses,
           .warning = facts ? warning_about_coding(*facts, number) : ""};

@@ -35,8 +35,7 @@ Result<std::vector<ServerId>> Decoder::choose(const ChunkRecord& chunk, bool for
                         .free_percent = for_writer ? 0 : kFreeAfterDecoding,
                         .label = goal.label()};
   for (const ServerView& server : view.servers()) {
-    if (!server.builds_parts || std::ranges::count(failed, server.server, &BuildOrder::server) > 0)
-      request.excluded.push_back(server.server);
+    if (std::ranges::count(failed, server.server, &BuildOrder::server) > 0) request.excluded.push_back(server.server);
   }
   Result<std::vector<ServerId>> chosen = room_.servers.choose(request, room_.core.world().random().next_u64());
   if (chosen) return chosen;
@@ -92,7 +91,7 @@ Task<Result<Raises::Raised>> Decoder::replace_parts(ChunkId id, SessionId sessio
     raised.sequence = status.sequence;
     raised.length = status.length;
   }
-  finish.sequence = sequence_for_log(room_, raised.sequence);
+  finish.sequence = raised.sequence;
   Result<ReplyBody> finished(Error(ErrorCode::kTooFewReplicas, "a copy could not be built"));
   if (for_writer || failed->empty()) finished = co_await room_.core.propose(std::move(finish));
   if (!finished) {

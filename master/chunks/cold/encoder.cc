@@ -121,7 +121,6 @@ Task<Result<void>> Encoder::finish(ChunkEntry entry, PartSet parts) {
         co_await room_.order(parts.parts[number].server, MeasureChunkRequest{.chunk = part, .version = parts.version});
     if (!there) co_return there.error().in("part " + to_string(part));
   }
-  if (std::string mount = room_.older_mount(); !mount.empty()) co_return Error(ErrorCode::kConflict, std::move(mount));
   const Result<ReplyBody> finished = co_await room_.core.propose(FinishParts{entry.id, parts.version}, true);
   co_return finished ? Result<void>() : finished.error();
 }

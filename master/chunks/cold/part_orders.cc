@@ -56,7 +56,7 @@ uint64_t conversion_budget(const ChunkRoom& room, std::span<const ServerId> on) 
   return room.has_clients() && limit > 0 ? std::min(share, limit) : share;
 }
 
-// Clients may arrive during the build. Chunkservers up to 0.4.0 know only the first limit.
+// Clients may arrive during the build.
 void limit_conversion(const ChunkRoom& room, std::span<const ServerId> on, uint64_t shares,
                       BuildChunkRequest& request) {
   request.bytes_per_second = conversion_budget(room, on) / shares;

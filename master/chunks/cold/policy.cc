@@ -39,12 +39,6 @@ Duration cold_after(const ChunkRoom& room) {
 std::string coding_obstacle(const ChunkRoom& room) {
   if (room.core.machine().restore()) return "the restored metadata is not accepted yet: run 'cairn metadata accept'";
   const ClusterView view = room.servers.view();
-  for (const ServerView& server : view.servers()) {
-    if (server.builds_parts || !server.is_alive()) continue;
-    const LiveServer& live = *room.servers.find(server.server);
-    return fmt::format("chunkserver {} runs {}: upgrade it", live.address, live.program);
-  }
-  if (std::string mount = room.older_mount(); !mount.empty()) return mount;
   const Code& code = kFourPlusTwo;
   if (const size_t machines = machines_for_parts(view); machines < code.machines_needed()) {
     return fmt::format("{} needs {} machines, but only {} {} chunks: add chunkservers", code.name(),

@@ -110,7 +110,6 @@ struct PageComparer::Differences {
   std::optional<RestoreRecord> restore;
   uint64_t version_floor = 0;
   std::vector<ServerId> formerly;  // LiveServer::formerly
-  bool knows_moves = false;        // all masters know MoveReplicas
 
   std::vector<MarkReplicas::Item> doubtful;  // the page lacks this version, but may be older than the record
   std::vector<ChunkEntry> unsure;            // the replica has this version, but may lack writes
@@ -195,8 +194,7 @@ void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRe
                            .formerly = formerly,
                            .next_chunk = page.next_chunk,
                            .version_floor = version_floor,
-                           .is_routine = routine,
-                           .knows_moves = knows_moves};
+                           .is_routine = routine};
   if (restore) note_restored(status, judge_restored_replica(facts));
   if (restore && !restore->finished && chunk && is_spare_replica(status, *chunk, page.server)) has_spare = true;
   switch (judge_replica(facts)) {
@@ -424,8 +422,7 @@ Task<Result<void>> PageComparer::compare_next(ChunkPass* pass) {
                     .routine = pass->routine,
                     .restore = machine.restore(),
                     .version_floor = machine.cluster().version_floor,
-                    .formerly = live->formerly,
-                    .knows_moves = room_.core.all_have(Ability::kMovedReplicas)};
+                    .formerly = live->formerly};
   auto find = [&machine, asked = std::move(asked)]() mutable -> Result<Differences> {
     if (Result<void> done = asked.find(machine); !done) return done.error();
     return std::move(asked);

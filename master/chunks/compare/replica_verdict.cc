@@ -47,7 +47,7 @@ ReplicaVerdict judge_replica(const ReplicaFacts& facts) {
 }
 
 ServerId moved_from(const ReplicaFacts& facts) {
-  if (!facts.chunk || !facts.knows_moves) return {};
+  if (!facts.chunk) return {};
   const ReplicaStatus& status = facts.status;
   const ChunkRecord& chunk = *facts.chunk;
   const uint64_t newest = chunk.pending ? chunk.pending->version : chunk.version;

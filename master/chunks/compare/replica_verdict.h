@@ -21,7 +21,6 @@ struct ReplicaFacts {
   ChunkId next_chunk;                      // ids from here on were assigned after the server was asked
   uint64_t version_floor = 0;              // as in ClusterRecord
   bool is_routine = false;                 // as in ChunkPass
-  bool knows_moves = false;                // all masters know MoveReplicas
 };
 
 enum class ReplicaVerdict : uint8_t {

@@ -103,8 +103,8 @@ Task<Result<RegisterServerReply>> Reports::register_server(RegisterServerRequest
                          .domain = request.domain,
                          .program = request.program,
                          .boot_id = request.boot_id,
-                         .incarnation = request.incarnation};
-  if (room_.core.machine().counters().needs_level_11) command.host = request.host;
+                         .incarnation = request.incarnation,
+                         .host = request.host};
   // A delayed copy of an earlier request must not restore a proof that this one voids.
   if (!registering_.insert(request.server).second)
     co_return Error(ErrorCode::kOverload, "chunkserver " + to_string(request.server) + " is already registering");
@@ -170,17 +170,6 @@ Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
     tasks_.spawn(mark_unreadable(&room_, request.server, std::move(request.bad_chunks)));
   }
   co_return reply;
-}
-
-Task<Result<EmptyReply>> Reports::chunk_report(ChunkReportRequest request) {
-  Result<void> accepted = refused_.check(request.server, request.incarnation);
-  if (!accepted) co_return accepted.error();
-  const LiveServer* server = room_.servers.find(request.server);
-  if (!server || server->incarnation != request.incarnation)
-    co_return Error(ErrorCode::kConflict, "chunkserver " + to_string(request.server) + " is not registered");
-  accepted = refused_.check_chunks(request.server, request.chunks);
-  if (!accepted) co_return accepted.error();
-  co_return EmptyReply{};
 }
 
 }  // namespace cairn

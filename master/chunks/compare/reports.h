@@ -24,9 +24,6 @@ class Reports {
 
   Task<Result<RegisterServerReply>> register_server(RegisterServerRequest request);
   Task<Result<HeartbeatReply>> heartbeat(HeartbeatRequest request);
-  // Chunkservers up to 0.3.0 send their chunks without being asked. The pages are dropped, because all servers together
-  // send them faster than they can be compared.
-  Task<Result<EmptyReply>> chunk_report(ChunkReportRequest request);
 
  private:
   // The other address at which this server is still running, if there is one.

@@ -11,7 +11,6 @@ namespace cairn {
 
 namespace {
 
-constexpr Duration kBeginSequencesPause = std::chrono::milliseconds(500);
 // Short, because a repair must not wait long for a server that it does not need.
 constexpr Duration kSequencesWait = std::chrono::seconds(1);
 constexpr Duration kSequencesWaitPerChunk = std::chrono::milliseconds(10);
@@ -117,25 +116,7 @@ Task<void> judge_suspects(ChunkRoom* room, std::vector<Suspect> suspects, Compar
   }
 }
 
-bool logs_sequences(const ChunkRoom& room) {
-  return room.core.machine().counters().needs_level_11;
-}
-
 }  // namespace
-
-Task<void> begin_sequences(ChunkRoom* room, TaskGroup* tasks) {
-  while (!logs_sequences(*room)) {
-    if (room->core.all_have(Ability::kSequences)) {
-      const Result<ReplyBody> begun = co_await room->core.propose(NoteSequences{});
-      if (begun) co_return;
-    }
-    (void)co_await tasks->sleep_for(kBeginSequencesPause);
-  }
-}
-
-uint64_t sequence_for_log(const ChunkRoom& room, uint64_t sequence) {
-  return logs_sequences(room) ? sequence : 0;
-}
 
 bool may_be_outdated(const ReplicaStatus& status, const ChunkRecord& chunk, bool with_open) {
   if (is_part(status.chunk) || chunk.is_coded() || status.version != chunk.version) return false;
@@ -204,7 +185,6 @@ Task<Result<ComparedReplicas>> compare_replicas(ChunkRoom* room, std::vector<Chu
 
 Task<Result<void>> record_comparison(ChunkRoom* room, const ComparedReplicas* compared) {
   for (std::vector<NoteSequences::Item>& batch : in_batches(compared->learned)) {
-    if (!logs_sequences(*room)) break;
     const Result<ReplyBody> noted = co_await room->core.propose(NoteSequences{std::move(batch)});
     if (!noted) co_return noted.error();
   }

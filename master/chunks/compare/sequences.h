@@ -12,11 +12,6 @@
 
 namespace cairn {
 
-// Logs the command from which records have sequence numbers, as soon as no master runs 0.4.0 or earlier.
-Task<void> begin_sequences(ChunkRoom* room, TaskGroup* tasks);
-// The value for FinishRaise::sequence: 0 before begin_sequences() has succeeded.
-uint64_t sequence_for_log(const ChunkRoom& room, uint64_t sequence);
-
 // False if this status and the record show that the replica is not outdated, or if the version decides. An open chunk
 // may have writes that its record does not know, so it is compared if `with_open` is set.
 bool may_be_outdated(const ReplicaStatus& status, const ChunkRecord& chunk, bool with_open);

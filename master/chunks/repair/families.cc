@@ -64,13 +64,6 @@ Task<std::vector<ChunkId>> Families::relatives(RepairStep step) {
   co_return reply ? std::move(reply->relatives) : std::vector<ChunkId>();
 }
 
-Task<bool> Families::can_share(ServerId server, RepairStep step) {
-  Result<ChunkRelativesReply> reply = co_await ask(server, step);
-  // These errors are about the chunk, so the server knows the method.
-  co_return reply || reply.failed_with(ErrorCode::kNotFound) || reply.failed_with(ErrorCode::kOldVersion) ||
-      reply.failed_with(ErrorCode::kNewVersion);
-}
-
 Task<void> Families::lock(RepairStep step, std::vector<ChunkId> relatives) {
   const size_t urgent = step.need == RepairNeed::kMove ? 0 : 1;
   relatives.push_back(step.chunk);  // it keeps the lock while its relatives follow it
@@ -90,9 +83,7 @@ Task<ServerId> Families::target(RepairStep step, std::vector<ChunkId> relatives)
   auto find = [step, relatives = std::move(relatives), view = room_.servers.view()](
                   Machine& machine) -> Result<ServerId> { return near_relatives(machine, view, step, relatives); };
   Result<ServerId> found = co_await room_.look(std::move(find));
-  if (!found || *found == step.target) co_return step.target;
-  const bool shares = co_await can_share(*found, step);
-  co_return shares ? *found : step.target;
+  co_return found.value_or(step.target);
 }
 
 Task<std::optional<RepairStep>> Families::follower(RepairStep moved, ChunkId relative) {

@@ -22,8 +22,6 @@ class Families {
   // The relatives of the step's chunk on its source, the nearest first. None if the step copies nothing, or if the
   // source does not answer: repair never depends on it.
   Task<std::vector<ChunkId>> relatives(RepairStep step);
-  // False if the server does not answer, or if its release (up to 0.2.0) copies all chunks whole.
-  Task<bool> can_share(ServerId server, RepairStep step);
 
   // Members of a family are copied one at a time, because a copy can only share with relatives that have arrived.
   Task<void> lock(RepairStep step, std::vector<ChunkId> relatives);

@@ -64,7 +64,7 @@ std::vector<ServerId> GarbageReuse::present_servers() const {
 
 bool GarbageReuse::may_be_needed() const {
   const CounterRecord counters = room_.core.machine().counters();
-  if (counters.garbage == 0 || room_.restoring() || !room_.core.all_have(Ability::kReuseGarbage)) return false;
+  if (counters.garbage == 0 || room_.restoring()) return false;
   return counters.lost + counters.one_copy + counters.under_goal > 0 || present_servers().size() < counters.servers;
 }
 
@@ -106,9 +106,6 @@ Task<Result<void>> GarbageReuse::search(ServerId server) {
 }
 
 Task<Result<void>> GarbageReuse::reuse(ServerId server, std::vector<Wanted> wanted) {
-  if (std::ranges::any_of(wanted, &Wanted::open)) (void)co_await room_.use_level_12();
-  if (!room_.core.machine().counters().needs_level_12)
-    std::erase_if(wanted, [](const Wanted& one) { return one.open; });
   StatChunksRequest request;
   for (const Wanted& one : wanted) {
     const Result<bool> held = co_await garbage_.hold(server, one.id, one.version);

@@ -26,7 +26,7 @@ Task<void> MarkedCopies::run() {
     std::erase_if(tries_, [this](const auto& one) { return room_.now() > one.second.next + kMarkedPauseMax; });
     const CounterRecord counters = room_.core.machine().counters();
     if (counters.lost + counters.one_copy + counters.under_goal == 0 || room_.restoring()) continue;
-    if (room_.core.all_have(Ability::kMovedReplicas)) listing = co_await search();
+    listing = co_await search();
   }
 }
 

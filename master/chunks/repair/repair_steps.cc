@@ -64,8 +64,6 @@ Task<void> RepairSteps::run(RepairStep step, std::function<void(bool)> ended) {
 }
 
 Task<void> RepairSteps::take_along(RepairStep moved, std::vector<ChunkId> relatives) {
-  const bool shares = co_await families_.can_share(moved.target, moved);
-  if (!shares) co_return;
   for (ChunkId relative : relatives) {
     std::optional<RepairStep> step = co_await families_.follower(moved, relative);
     if (families_.repair_waits()) co_return;

@@ -9,15 +9,12 @@ void ReportedReplicas::report(ServerId server, ChunkId chunk, uint64_t version) 
     tasks_.spawn(verify(server, chunk, version));
 }
 
-// A server that finishes after the deadline reports the damage with its heartbeat. One up to 0.5.0 cannot verify on
-// request, so the mount is believed, but only in a cluster that has never had a lock.
+// A server that finishes after the deadline reports the damage with its heartbeat.
 Task<void> ReportedReplicas::verify(ServerId server, ChunkId chunk, uint64_t version) {
   const Semaphore::Permit turn = co_await turns_.acquire(1);
   const VerifyChunkRequest request{.chunk = chunk, .version = version};
   const Result<EmptyReply> intact = co_await room_.order(server, request);
-  const bool believes =
-      intact.failed_with(ErrorCode::kNotSupported) && room_.core.machine().counters().trees.last_lock_ms == 0;
-  if (believes || intact.failed_with(ErrorCode::kCorrupt)) {
+  if (intact.failed_with(ErrorCode::kCorrupt)) {
     std::vector<MarkReplicas::Item> damaged{{.chunk = chunk, .version = version}};
     co_await room_.mark_bad(server, std::move(damaged));
   }

@@ -128,11 +128,6 @@ void RestoredChunks::ask_for_spares() {
 
 Task<Result<void>> RestoredChunks::adopt(ServerId server, uint64_t incarnation,
                                          std::vector<AdoptReplicas::Item> items) {
-  if (!room_.restoring()) {
-    const Result<void> upgraded = co_await room_.use_level_12();
-    // Masters of 0.5.0 would refuse them. The replicas stay, and the next comparison or audit offers them again.
-    if (!room_.core.machine().counters().needs_level_12) co_return upgraded;
-  }
   for (std::vector<AdoptReplicas::Item>& batch : in_batches(items)) {
     AdoptReplicas command{.server = server, .incarnation = incarnation, .chunks = batch};
     Result<ReplyBody> adopted = co_await room_.core.propose(std::move(command));

@@ -127,8 +127,6 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const Survival
     if (drains && live != nullptr) reply.warning = what_hinders_disks(live->space);
     co_return reply;
   }
-  Result<void> able = room.core.require(Ability::kServerCare);
-  if (!able) co_return able.error();
   if (drains) {
     const Result<SurvivalFacts> facts = survival.facts();
     reply.less_safe = facts ? warning_about_leaving(*facts, request.server) : unknown_survival(facts.error());
@@ -163,8 +161,6 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const Survival
 }
 
 Task<Result<EmptyReply>> set_balancing(ChunkRoom& room, bool off) {
-  Result<void> able = room.core.require(Ability::kServerCare);
-  if (!able) co_return able.error();
   Result<ReplyBody> done = co_await room.core.propose(SetBalancing{off});
   if (!done) co_return done.error();
   co_return EmptyReply{};
@@ -179,8 +175,6 @@ Task<Result<uint8_t>> number_of_label(ChunkRoom& room, std::string label) {
       co_return static_cast<uint8_t>(found - labels.begin() + 1);
     }
     if (named) co_return Error(ErrorCode::kConflict, "the label could not be registered");
-    Result<void> able = room.core.require(Ability::kServerCare);
-    if (!able) co_return able.error();
     if (label.size() > kLabelBytesMax) co_return Error(ErrorCode::kInvalid, "a label has at most 32 bytes");
     if (!room.servers.knows_label(label))
       co_return Error(ErrorCode::kNotFound,

@@ -9,7 +9,7 @@
 
 namespace cairn {
 
-// kNotFound if there is no such server; kNotSupported while a master of the group runs a version without this command.
+// kNotFound if there is no such server.
 Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const SurvivalWatch& survival,
                                                  CareForServerRequest request);
 Task<Result<EmptyReply>> set_balancing(ChunkRoom& room, bool off);

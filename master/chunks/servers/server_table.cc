@@ -23,7 +23,7 @@ constexpr int kPatienceWithMany = 6;
 // A repair gets at least this rate (bytes per second), which limits how many repairs a server takes part in.
 constexpr uint64_t kLeastOfACopy = 2 * kMiB;
 constexpr uint32_t kCopiesMin = 2;
-constexpr uint32_t kCopiesUnsaid = 4;  // for servers of 0.1.0, which do not report what they tolerate
+constexpr uint32_t kCopiesUnsaid = 4;  // until its first heartbeat
 
 uint32_t copies_tolerated(const LiveServer& server) {
   if (server.copy_bytes_per_second == 0) return kCopiesUnsaid;
@@ -31,7 +31,6 @@ uint32_t copies_tolerated(const LiveServer& server) {
       std::clamp<uint64_t>(server.copy_bytes_per_second / kLeastOfACopy, kCopiesMin, UINT32_MAX));
 }
 
-// Servers up to 0.4.0 report no devices, and do not keep parts apart.
 bool uses_several_disks(const SpaceReport& space) {
   uint64_t first = 0;
   for (const DiskReport& disk : space.disks) {
@@ -42,7 +41,6 @@ bool uses_several_disks(const SpaceReport& space) {
   return false;
 }
 
-// Early releases report only the sum.
 uint64_t free_on_one_disk(const SpaceReport& space) {
   uint64_t most = 0;
   for (const DiskReport& disk : space.disks) {
@@ -67,7 +65,6 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   server.labels = request.labels;
   server.formerly = request.formerly;
   server.program = request.program;
-  server.builds_parts = request.builds_parts;
   server.level = request.level;
   server.incarnation = request.incarnation;
   server.space = share_of(request.server, request.space);
@@ -245,7 +242,6 @@ ClusterView ServerTable::view() const {
                      .copies_running = server.copies_running,
                      .copying_bytes = server.copying_bytes,
                      .copies_max = copies_tolerated(server),
-                     .builds_parts = server.builds_parts,
                      .several_disks = all_tell_disks && uses_several_disks(server.space),
                      .disk_free_bytes = free_on_one_disk(server.space)});
   }

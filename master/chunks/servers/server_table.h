@@ -45,7 +45,6 @@ struct LiveServer {
   uint64_t copy_bytes_per_second = 0;  // for repairs, without delaying its clients; 0: unknown
   bool draining = false;
   TimePoint grants_until{};  // while draining: until then, mounts may use chunks that were granted before
-  bool builds_parts = true;  // false: it has registered as a chunkserver up to 0.3.0
   std::optional<uint8_t> level;  // RegisterServerRequest::level; no value: it has not registered with this leader
   TimePoint back_by{};     // its maintenance ends then
   TimePoint slow_until{};  // it has delayed clients

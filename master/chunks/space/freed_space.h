@@ -30,8 +30,7 @@ class FreedSpace {
   bool expected() const { return reports_left_ > 0; }
 
  private:
-  // Reports in a row with nothing left to free. The second one is for writers that were refused just before the first,
-  // and for chunkservers up to 0.3.0, which do not report freeing_bytes.
+  // Reports in a row with nothing left to free. The second one is for writers that were refused just before the first.
   static constexpr int kQuietReports = 2;
 
   int reports_left_ = 0;

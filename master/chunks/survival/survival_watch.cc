@@ -64,8 +64,6 @@ Result<void> SurvivalWatch::check_usable(const Census& census) const {
   const auto unknown = [](std::string because) { return Error(ErrorCode::kBusy, std::move(because)); };
   if (room_.restoring()) return unknown("the restored metadata is being compared with the chunkservers");
   if (room_.servers.cut_off()) return unknown("the leader cannot call most chunkservers");
-  if (census.next == kNoCensus && !room_.core.all_have(Ability::kCensus))
-    return unknown("not all masters have shown that they run 0.5.0 or later");
   const bool fits = fit_of(census) != Fit::kWrong;
   if (!fits || census.next != kCensusComplete) {
     const double done = fits ? static_cast<double>(census.next) : 0;
@@ -142,7 +140,7 @@ Task<void> SurvivalWatch::run() {
     Duration pause = kWatchEvery;
     if (!again && census.next == kCensusComplete) {
       hasten_moves();
-    } else if (room_.core.all_have(Ability::kCensus)) {
+    } else {
       const TimePoint began = room_.now();
       if (again) log_info("master.census", "chunks={}", room_.core.machine().counters().chunks);
       const Result<ReplyBody> counted = co_await room_.core.propose(TakeCensus{.again = again});

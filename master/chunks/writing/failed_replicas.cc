@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/error_from_text.h"
 #include "common/base/log.h"
 #include "common/rpc/room_hint.h"
 
@@ -11,15 +10,10 @@ namespace cairn {
 
 namespace {
 constexpr Duration kPatience = std::chrono::seconds(2);  // then the writer asks again
-
-bool reports_full_server(const ReplicaFailedRequest& request) {
-  if (request.error == 0) return reason_is_no_space(request.reason);  // from a mount before 0.5.0
-  return error_code_from_wire(request.error) == ErrorCode::kNoSpace;
-}
 }  // namespace
 
 Task<Result<OpenChunkReply>> FailedReplicas::replace(ReplicaFailedRequest request) {
-  const bool full = reports_full_server(request);
+  const bool full = request.error == std::to_underlying(ErrorCode::kNoSpace);
   const TimePoint patience = room_.now() + kPatience;
   for (;;) {
     if (full) room_.writer_waits.note(request.session);

@@ -13,8 +13,6 @@ Task<Result<Raises::Raised>> Handovers::take(ChunkId chunk, SessionId session, R
   std::optional<ReleasedChunks::Release> release = released_.take(chunk);
   if (own.chunk == chunk) release = ReleasedChunks::Release{.by = session, .chunk = own};
   if (!release) co_return Error(ErrorCode::kNotFound, "no session has released chunk " + to_string(chunk));
-  Result<void> able = room_.core.require(Ability::kHandovers);
-  if (!able) co_return able.error();
   // A copy that is under way would count as complete, although it lacks what is written from now on.
   if (room_.running.contains(chunk))
     co_return Error(ErrorCode::kConflict, "chunk " + to_string(chunk) + " is being copied");

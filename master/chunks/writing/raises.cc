@@ -102,9 +102,6 @@ Task<void> Raises::order_copy_one(CopyChunkRequest request, ServerId target, std
   auto reply = co_await room_.order(target, request, room_.now() + patience);
   while (round->patient && reply.failed_with(ErrorCode::kWait))
     reply = co_await room_.order(target, request, room_.now() + patience);
-  // Chunkservers up to 0.4.0 do not check their source.
-  if (reply && reply->status.sequence < request.sequence)
-    reply = Error(ErrorCode::kMissingWrites, "the source is outdated");
   if (reply) {
     doubted_.erase({chunk, target});  // the new copy replaces the doubtful one
     round->answers.push_back({.server = target, .incarnation = reply->incarnation, .status = reply->status});
@@ -380,7 +377,7 @@ Task<Result<Raises::Raised>> Raises::finish_for_writer(ChunkId chunk, uint64_t v
                                                     std::to_string(record.min_copies) + " replicas of chunk " +
                                                     to_string(chunk) + " can take writes");
   }
-  FinishRaise finish{.chunk = chunk, .version = version, .sequence = sequence_for_log(room_, raised.sequence)};
+  FinishRaise finish{.chunk = chunk, .version = version, .sequence = raised.sequence};
   for (const Answer& answer : members) {
     finish.replicas.push_back(answer.spec());
     raised.replicas.push_back(answer.server);
@@ -449,7 +446,7 @@ Task<Result<Raises::Raised>> Raises::finish_recovery(ChunkId chunk, uint64_t ver
     raised.replicas.push_back(replica.server);
   }
   finish.seal = FinishRaise::Seal{.length = source.status.length, .allocated_bytes = source.status.allocated_bytes};
-  finish.sequence = sequence_for_log(room_, source.status.sequence);
+  finish.sequence = source.status.sequence;
   Result<ReplyBody> finished = co_await room_.core.propose(std::move(finish), has_fences());
   if (!finished) co_return finished.error();
   room_.chunk_log.done(ChunkLog::Done::kRecovered, 1, "master.recovered", "chunk={} version={} source={} replicas={}",

@@ -42,19 +42,6 @@ struct Unsharing::Copy {
   Condition changed;
 };
 
-// Chunkservers are not informed when a commit seals a chunk (docs/decisions/002). Those up to 0.6.0 need this order
-// before they clone it.
-Task<Result<void>> Unsharing::seal_at(ServerId server, ChunkId chunk, uint64_t version) {
-  StatChunksRequest ask{.chunks = {chunk}};
-  auto there = co_await room_.order(server, std::move(ask));
-  if (!there) co_return there.error();
-  if (there->chunks.empty()) co_return Error(ErrorCode::kNotFound, "chunk " + to_string(chunk));
-  SealChunkRequest seal{.chunk = chunk, .version = version, .sequence = there->chunks.front().sequence};
-  auto sealed = co_await room_.order(server, std::move(seal));
-  if (!sealed) co_return sealed.error();
-  co_return Result<void>();
-}
-
 Task<void> Unsharing::clone_at(ServerId server, std::shared_ptr<Copy> unsharing) {
   CloneChunkRequest clone{.source = unsharing->part.id,
                           .source_version = unsharing->part.chunk.version,
@@ -63,11 +50,7 @@ Task<void> Unsharing::clone_at(ServerId server, std::shared_ptr<Copy> unsharing)
                           .inode = unsharing->inode,
                           .index = unsharing->part.index,
                           .for_writer = true};
-  auto made = co_await room_.order(server, clone);
-  if (made.failed_with(ErrorCode::kConflict)) {
-    Result<void> sealed = co_await seal_at(server, clone.source, clone.source_version);
-    if (sealed) made = co_await room_.order(server, std::move(clone));
-  }
+  auto made = co_await room_.order(server, std::move(clone));
   if (made && made->status.sequence < unsharing->part.chunk.sequence) {
     made = Error(ErrorCode::kMissingWrites, "the replica is outdated");
     co_await check_refusing_replica(&room_, unsharing->part.id);
@@ -176,12 +159,6 @@ Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
     const Result<uint64_t> sequence = co_await check_replicas(&room_, {part.id, part.chunk});
     if (!sequence) co_return sequence.error();
     part.chunk.sequence = *sequence;
-  }
-  const Result<InodeRecord> file = co_await room_.inode(inode);
-  if (file && (room_.least_copies(file->attributes.min_copies) > part.chunk.min_copies ||
-               file->attributes.goal.copies() < part.chunk.min_copies)) {
-    const Result<void> ready = co_await room_.use_level_12();  // gives the copy the file's min_copies
-    if (!ready) co_return ready;
   }
   UnshareChunk command{.inode = inode, .index = part.index, .chunk = part.id};
   Result<MutationReply> begun = co_await room_.core.propose_for<MutationReply>(command);

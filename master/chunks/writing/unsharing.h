@@ -35,7 +35,6 @@ class Unsharing {
   Task<Result<void>> clone_copies(size_t wanted, std::shared_ptr<Copy> unsharing);
   void release(const Copy& unsharing);
   Task<Result<ChunkRecord>> in_copies(ChunkId chunk);
-  Task<Result<void>> seal_at(ServerId server, ChunkId chunk, uint64_t version);
   Task<void> give_up_at(ServerId server, ChunkId chunk, uint64_t version);
 
   ChunkRoom& room_;

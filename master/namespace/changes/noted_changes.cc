@@ -111,7 +111,7 @@ class OperationNotes {
   }
 
  private:
-  // Older mounts name a user only in some operations.
+  // In old logs, mounts name a user only in some operations.
   void assume_user(std::optional<uint32_t> uid) {
     if (origin_.uid == kUnknownUser && uid) batch_.set_author(*uid, origin_.program);
   }

@@ -177,11 +177,6 @@ std::vector<Warning> lock_warnings(const RecordReader& records, const TreeSituat
     warnings.push_back(make_warning(WarningCode::kLockingWeakened,
                                     fmt::format("{} more directories lock less than before", weak - kLockWarningsMax)));
   }
-  if (situation.has_old_server && counts.of_cluster().all > 0) {
-    warnings.push_back(make_warning(WarningCode::kLockingWeakened,
-                                    "chunkservers before 0.6.0 let a manipulated mount change locked snapshots",
-                                    "upgrade all chunkservers"));
-  }
   if (situation.nearly_full) warn_of_locked_space(records, situation, warnings);
   return warnings;
 }

@@ -152,15 +152,13 @@ bool SnapshotLocks::asks_for_lock(const MetaOp& op) {
 
 // A schedule whose lock is cut still takes snapshots. tree_warnings() reports that.
 Result<void> SnapshotLocks::limit(MetaOp& op) const {
-  if (asks_for_lock(op) && !core_.machine().counters().needs_level_12) return missing_ability(Ability::kLocks);
   if (auto* snapshot = std::get_if<SnapshotOp>(&op)) {
     if (asks_for_lock(op) && max_ms_ == 0)
       return Error(ErrorCode::kNotSupported, "locking is off: set snapshots.lock_max on all masters");
     snapshot->lock_ms = std::min(snapshot->lock_ms, max_ms_);
   }
   if (auto* mirror = std::get_if<MirrorOp>(&op))
-    mirror->lock_ms =
-        mirror->change == MirrorChange::kFinish ? usable_max_ms() : std::min(mirror->lock_ms, kTreeTimeMaxMs);
+    mirror->lock_ms = mirror->change == MirrorChange::kFinish ? max_ms_ : std::min(mirror->lock_ms, kTreeTimeMaxMs);
   return {};
 }
 
@@ -176,14 +174,6 @@ Result<void> SnapshotLocks::check_may_endanger(const RpcConnection& caller, std:
                fmt::format("{} needs a master's certificate while snapshots are locked: repeat the command as root on "
                            "a master's machine, with CAIRN_TLS_ROLE=master",
                            doing));
-}
-
-bool SnapshotLocks::has_old_server() const {
-  return std::ranges::any_of(core_.machine().servers(), [](const ServerEntry& entry) {
-    const std::string_view program = entry.server.program;
-    return std::ranges::any_of(std::array{" 0.1.", " 0.2.", " 0.3.", " 0.4.", " 0.5."},
-                               [program](const char* version) { return program.contains(version); });
-  });
 }
 
 Task<Error> SnapshotLocks::explain_kept_goal(InodeId file, Error refusal) {

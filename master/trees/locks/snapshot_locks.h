@@ -20,9 +20,7 @@ class SnapshotLocks {
       : core_(core), max_ms_(static_cast<uint64_t>(longest / std::chrono::milliseconds(1))) {}
 
   uint64_t max_ms() const { return max_ms_; }
-  // For commands: 0 while a master may still ignore locks.
-  uint64_t usable_max_ms() const { return core_.machine().counters().needs_level_12 ? max_ms_ : 0; }
-  // Whether the operation asks for a lock. The masters must then use apply level 12 before limit() is called.
+  // Whether the operation asks for a lock.
   static bool asks_for_lock(const MetaOp& op);
   // Shortens the locks of an operation that is about to be proposed. Fails if it needs a lock, but cannot have one.
   Result<void> limit(MetaOp& op) const;
@@ -36,9 +34,6 @@ class SnapshotLocks {
 
   Task<Result<LockedSnapshotsReply>> list(LockedSnapshotsRequest request);
   Task<Result<UnlockSnapshotsReply>> unlock(UnlockSnapshotsRequest request);
-
-  // Whether a chunkserver knows no WriteFence.
-  bool has_old_server() const;
 
  private:
   MasterCore& core_;

@@ -453,17 +453,5 @@ TEST_F(RateLimits, SettingALimitDisturbsNoMountAndNeedsAnAdministrator) {
   EXPECT_TRUE(command(slow_, op_for({.bytes_per_second = 100})).failed_with(ErrorCode::kInvalid));
 }
 
-TEST_F(RateLimits, StatusNamesOlderMountsWhileALimitExists) {
-  using testing::Contains, testing::HasSubstr;
-  start_with_trees();
-  ask_leader(OpenSessionRequest{.host = "old", .mountpoint = "/mnt", .program = "cairn 0.4.0", .reads_parts = true});
-  ask_leader(OpenSessionRequest{.host = "command", .program = "cairn 0.4.0"});
-  EXPECT_THAT(ask_leader(StatusRequest{}).warnings, Contains(HasSubstr("rate limits")).Times(0));
-  ASSERT_TRUE(command(slow_, op_for(kLeast)));
-  const std::vector<std::string> warnings = ask_leader(StatusRequest{}).warnings;
-  EXPECT_THAT(warnings, Contains(HasSubstr("rate limits")).Times(1));
-  EXPECT_THAT(warnings, Contains("the mount old:/mnt runs cairn 0.4.0, which ignores rate limits: upgrade it"));
-}
-
 }  // namespace
 }  // namespace cairn

@@ -13,7 +13,7 @@ constexpr uint64_t kUnusedBytes = 4 * kMiB;      // a chunkserver with less gets
 constexpr uint64_t kFilledBytesMax = 24 * kMiB;  // more would take too long
 
 bool says_cannot_write(const StatusReply& status) {
-  return std::ranges::any_of(warnings_of(status),
+  return std::ranges::any_of(status.coded_warnings,
                              [](const Warning& one) { return has_code(one, WarningCode::kCannotWrite); });
 }
 
@@ -48,7 +48,7 @@ void Beliefs::believe_status() {
       scene_.fail("the status warns that data cannot be written, but " + loss_of(takers).text() + " take it");
     return;
   }
-  const bool is_healthy = warnings_of(*status).empty() && status->survival.value_or(Survival()).known;
+  const bool is_healthy = status->coded_warnings.empty() && status->survival.value_or(Survival()).known;
   scene_.count(is_healthy ? "status: healthy" : "status: other warnings");
   scene_.tell(std::string(is_healthy ? "status: healthy" : "status: no warning about writing"));
   // A later entry may have raised a goal, as for a chunk that has just become cold.

@@ -219,7 +219,7 @@ TEST(Codec, ChunksInLogsFromBeforeIndexesGrewAreRead) {
   EXPECT_EQ(commit.chunks[0].length, 4096u);
 }
 
-TEST(Codec, HeartbeatsOfOlderChunkserversAreRead) {
+TEST(Codec, MissingFieldsHaveTheirDefaults) {
   Result<HeartbeatRequest> beat = decode<HeartbeatRequest>(from_hex(
       "000000000b000000 0000000002000200 ff00000000000000 0600000000000000 0400000004000100 150000000d000000 "
       "e803000000000000 8403000000000000 0200000000000000 0100000000000000 0100000006000000 cdab000000000000"));
@@ -287,12 +287,12 @@ TEST(Codec, NothingOfAMessageShowsInTheNext) {
   }
 }
 
-TEST(Codec, AFullPageOfAChunkReportFits) {
-  ChunkReportRequest report;
+TEST(Codec, AFullPageOfChunksFits) {
+  ListChunksReply report;
   report.chunks.resize(12 * 1024);
   const std::string bytes = encode(report);
   EXPECT_LE(bytes.size(), kMaxMessageBytes);
-  Result<ChunkReportRequest> decoded = decode<ChunkReportRequest>(bytes);
+  Result<ListChunksReply> decoded = decode<ListChunksReply>(bytes);
   ASSERT_TRUE(decoded.has_value()) << decoded.error().message();
   EXPECT_EQ(decoded->chunks.size(), report.chunks.size());
 }

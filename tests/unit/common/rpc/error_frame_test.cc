@@ -1,4 +1,4 @@
-// The details of errors in frames, also from and for programs that know no details.
+// The details of errors in frames.
 #include <gtest/gtest.h>
 
 #include "common/base/bytes.h"
@@ -9,8 +9,7 @@
 namespace cairn {
 namespace {
 
-// The message of an error frame as version 0.4.0 writes it.
-std::string older_error(ErrorCode code, std::string_view context) {
+std::string without_detail(ErrorCode code, std::string_view context) {
   ByteWriter out;
   out.u16(static_cast<uint16_t>(code));
   out.string(context);
@@ -48,30 +47,12 @@ TEST(ErrorFrame, ALongContextIsCutInsteadOfTheDetail) {
   EXPECT_FALSE(leader_hint(sent_with_context(other_master_leads(MasterId(5), std::string(5000, 'm'), 17))));
 }
 
-TEST(ErrorFrame, BeginsWithWhatOlderProgramsExpect) {
-  EXPECT_EQ(encode_error(room_is_being_freed()),
-            older_error(ErrorCode::kTooFewReplicas, "no_space: the chunkservers are full, and space is being freed") +
-                "\x04");
-  EXPECT_TRUE(encode_error(other_master_leads(MasterId(0xa1), "tcp:m2:9400", 17))
-                  .starts_with(older_error(ErrorCode::kNotLeader, "00000000000000a1 tcp:m2:9400 17")));
-  EXPECT_EQ(encode_error(Error(ErrorCode::kIo, "disk")), older_error(ErrorCode::kIo, "disk"));
-}
-
-TEST(ErrorFrame, TheTextDecidesIfTheDetailIsMissingUnknownOrCutOff) {
+TEST(ErrorFrame, AnUnknownOrCutOffDetailIsSkipped) {
   for (const char* rest : {"", "\x7f later", "\x01 cut"}) {
-    const std::optional<LeaderHint> hint =
-        leader_hint(decode_error(older_error(ErrorCode::kNotLeader, "00000000000000a1 tcp:10.0.0.1:9400 17") + rest));
-    ASSERT_TRUE(hint) << rest;
-    EXPECT_EQ(hint->master, MasterId(0xa1));
-    EXPECT_EQ(hint->address, *parse_address("10.0.0.1:9400"));
-    EXPECT_EQ(hint->term, 17u);
+    const Error error = decode_error(without_detail(ErrorCode::kNotLeader, "00000000000000a1 tcp:m2:9400 17") + rest);
+    EXPECT_EQ(error.code, ErrorCode::kNotLeader) << rest;
+    EXPECT_FALSE(leader_hint(error)) << rest;
   }
-}
-
-TEST(ErrorFrame, AnInvalidTextNamesNoLeader) {
-  for (const char* bad : {"", "x", "a1 10.0.0.1:9400", "a1 nowhere 17", "g1 10.0.0.1:9400 17", "a1 10.0.0.1:9400 17x",
-                          "0 10.0.0.1:9400 17", "a1  17", "a1 10.0.0.1:9400 "})
-    EXPECT_FALSE(leader_hint(decode_error(older_error(ErrorCode::kNotLeader, bad)))) << bad;
 }
 
 }  // namespace

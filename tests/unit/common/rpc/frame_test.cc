@@ -209,6 +209,17 @@ TEST(Hello, VersionsThatDoNotMeetAreNamedOnBothSides) {
   EXPECT_TRUE(agree(peer(1, 1, 2, "old"), peer(1, 3, 4, "new")).failed_with(ErrorCode::kProtocol));
 }
 
+TEST(Hello, OnlyThePreviousReleaseMeetsThisOne) {
+  const auto meet = [](const char* program) { return agree(peer(1, 1, 1, "cairn 0.8.0"), peer(1, 1, 1, program)); };
+  for (const char* old : {"cairn-master 0.1.0", "cairn mount 0.6.0+git20270103.120000.60bc247a"}) {
+    const Result<uint16_t> refused = meet(old);
+    ASSERT_TRUE(refused.failed_with(ErrorCode::kProtocol)) << old;
+    EXPECT_TRUE(refused.error().context.starts_with(old) && refused.error().context.contains("upgrade through 0.7.0"));
+  }
+  for (const char* program : {"cairn mount 0.7.0+git20270108", "cairn-master 0.10.0", "cairn 1.0.0", "cairn", ""})
+    EXPECT_TRUE(meet(program)) << program;
+}
+
 TEST(Hello, TwoClustersDoNotMeet) {
   Result<uint16_t> version = agree(peer(0xA, 1, 1, "a"), peer(0xB, 1, 1, "b"));
   ASSERT_TRUE(version.failed_with(ErrorCode::kWrongCluster));

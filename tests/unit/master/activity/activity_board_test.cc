@@ -43,7 +43,7 @@ TEST_F(Board, RowsOfAllMountsAreAdded) {
             (std::vector<LoadRow>{{.name = "cc", .load = {.calls = 40}, .place = "b:/m", .places = 2}}));
 }
 
-TEST_F(Board, EarlierVersionsAreNotReportedAndNotAwaited) {
+TEST_F(Board, MembersWithoutALoadAreNotReportedAndNotAwaited) {
   members_.servers = {{.address = "tcp:old:1", .alive = true, .space = {.disks = {{.folder = "/d"}}}}};
   sum();
   board_.renewed(SessionId(1), std::nullopt);

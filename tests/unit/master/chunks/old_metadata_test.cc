@@ -1,6 +1,7 @@
 // The only master's disk returns to an earlier state, and a file was changed in between.
 #include <gtest/gtest.h>
 
+#include "common/proto/warnings.h"
 #include "tests/support/saved_folder.h"
 #include "tests/unit/master/chunks/sim_server.h"
 
@@ -30,7 +31,7 @@ class OldMetadata : public ::testing::Test {
   }
   bool status_warns() {
     servers_.run_for(2s);
-    const std::vector<std::string> warnings = servers_.client.ask(StatusRequest{}).value().warnings;
+    const std::vector<std::string> warnings = sentences_of(servers_.client.ask(StatusRequest{}).value().coded_warnings);
     return std::ranges::any_of(warnings, [](const std::string& one) { return one.contains("old metadata"); });
   }
   bool fsck_fails() {

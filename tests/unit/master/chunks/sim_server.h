@@ -84,6 +84,7 @@ class SimServer {
       add_handler<CloneChunkRequest>(server, this, &Program::clone);
       add_handler<StatChunksRequest>(server, this, &Program::stat);
       add_handler<ListChunksRequest>(server, this, &Program::list);
+      add_handler<VerifyChunkRequest>(server, this, &Program::verify);
       add_handler<SetDiskRequest>(server, this, &Program::set_disk);
       add_handler<ChunkWriteRequest>(server, this, &Program::write);
       CHECK(server.listen({.kind = Address::Kind::kTcp, .host_or_path = host(), .port = 9500}));
@@ -129,6 +130,11 @@ class SimServer {
       auto held = self.chunks.find(chunk);
       if (held == self.chunks.end()) return Error(ErrorCode::kNotFound, "chunk " + to_string(chunk));
       return RaiseVersionReply{.status = held->second, .incarnation = 1};
+    }
+
+    // Confirms each report of damage.
+    Task<Result<EmptyReply>> verify(VerifyChunkRequest /*request*/, RpcRequest /*rpc*/) {
+      co_return ErrorCode::kCorrupt;
     }
 
     Task<Result<RaiseVersionReply>> raise(RaiseVersionRequest request, RpcRequest) {

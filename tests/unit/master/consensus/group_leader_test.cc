@@ -68,26 +68,6 @@ TEST(GroupLeader, AppliesOnlyWhatItsOwnDiskHolds) {
   EXPECT_EQ(group.master(0)->machine().count(), 1u);
 }
 
-// During an upgrade, some masters run an older version.
-TEST(GroupLeader, KnowsWhatEveryMemberCanApply) {
-  TestGroup group(8);
-  ASSERT_TRUE(group.make(3));
-  ASSERT_TRUE(group.wait([&] { return group.log(0)->apply_level() == kApplyLevel; }));
-  RaftMessage older;
-  older.core.type = kReadEcho;
-  older.core.term = group.log(0)->term();
-  older.cluster = kTestCluster;
-  older.from = group.id(2);
-  older.from_address = group.address(2);
-  older.to = group.id(0);
-  older.apply_level = 0;
-  group.log(0)->receive(encode_raft_message(older));
-  EXPECT_EQ(0, group.log(0)->apply_level());
-  ASSERT_TRUE(group.wait([&] { return group.log(0)->apply_level() == kApplyLevel; }));
-  group.crash(1);
-  EXPECT_EQ(kApplyLevel, group.log(0)->apply_level());
-}
-
 // A paused leader does not notice that the others elect a new one. It learns this only from their answers.
 TEST(GroupLeader, PausedAnswersNoReadAfterwards) {
   TestGroup group(7);

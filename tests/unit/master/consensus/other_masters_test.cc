@@ -41,19 +41,18 @@ TEST_F(OtherMastersTest, TakesOnlyWhatIsMeantForThisMaster) {
   EXPECT_TRUE(told_removed.empty());
 }
 
-TEST_F(OtherMastersTest, KnowsSinceWhenEachIsSilentAndTheLowestVersion) {
-  EXPECT_EQ(others.apply_level(), 0) << "not all have been heard";
+TEST_F(OtherMastersTest, KnowsSinceWhenEachIsSilentAndItsLevel) {
   EXPECT_EQ(others.members()[1].silent_ms, UINT64_MAX);
   takes(heartbeat(2, 1));
   RaftMessage older = heartbeat(3, 1);
   older.apply_level = kApplyLevel - 1;
   takes(older);
-  EXPECT_EQ(others.apply_level(), kApplyLevel - 1);
+  EXPECT_EQ(others.members()[2].apply_level, kApplyLevel - 1);
   test.loop.advance(40ms);
   EXPECT_EQ(others.members()[0].silent_ms, 0u);
   EXPECT_EQ(others.members()[1].silent_ms, 40u);
   others.forget(MasterId(3));
-  EXPECT_EQ(others.apply_level(), 0);
+  EXPECT_EQ(others.members()[2].apply_level, 0);
 }
 
 TEST_F(OtherMastersTest, MasterOfAReplacedGroupIsTold) {

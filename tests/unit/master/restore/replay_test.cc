@@ -11,17 +11,18 @@
 #include "master/core/log_backup.h"
 #include "master/namespace/keys.h"
 #include "master/proto/log_entry.h"
-#include "tests/unit/master/service/sim_master.h"
+#include "tests/unit/master/namespace/machine_fixture.h"
 
 namespace cairn {
 namespace {
 
-// A dump of a new cluster. Each later entry registers a server, and has the time of its index.
+// A dump of an empty cluster of the first release. Each later entry registers a server, and has the time of its index.
 class ReplayTest : public ::testing::Test {
  protected:
   ReplayTest() {
-    testing::SimMaster master(1, {.begin_finalized = false});
-    const Machine& machine = master.server()->machine();
+    Leader leader;
+    leader.make_old_cluster();
+    const Machine& machine = leader.machine();
     dumped_ = machine.applied_index();
     term_ = machine.applied_term();
     EXPECT_TRUE(disk_.make_folder(replay_.scratch));

@@ -15,38 +15,29 @@ Task<void> add_as_spare(ReplicatedLog* log, TimePoint deadline) {
   EXPECT_TRUE(added.failed_with(ErrorCode::kTimeout));
 }
 
-// A master of 0.6.0 that waits to be added. It counts its invitations, and refuses them.
+// A master with a lower apply level that waits to be added. It gets no invitation.
 struct OlderMaster {
-  explicit OlderMaster(World& world) : server(world, {.hello = {.program = "cairn-master 0.6.0"}}) {
+  OlderMaster(World& world, std::string program) : server(world, {.hello = {.program = std::move(program)}}) {
     server.handle(Method<MasterStatusRequest>::kId, "master_status", [](RpcRequest) { return status(); });
-    server.handle(kJoinGroupMethod, "join_group", [this](RpcRequest) { return join(); });
     CHECK(server.listen(*parse_address("old:9400")));
   }
   static Task<Result<RpcMessage>> status() {
-    co_return RpcMessage{.message = encode(MasterStatusReply{.joining = true})};
-  }
-  Task<Result<RpcMessage>> join() {
-    ++invitations;
-    co_return ErrorCode::kNoSpace;
+    co_return RpcMessage{.message = encode(MasterStatusReply{.joining = true, .apply_level = kApplyLevel - 1})};
   }
 
-  int invitations = 0;
   RpcServer server;
 };
 
-TEST(AddMaster, InvitesAnOlderMasterOnlyUntilTheClusterIsFinalized) {
-  testing::SimMaster master(1, {.begin_finalized = false});
-  testing::SimClient command(master, "command", "");
-  SimNode& old = master.add_client("old");
-  old.start([](World& world) { return std::make_shared<OlderMaster>(world); });
-  const AddMasterRequest request{.address = "old:9400"};
-  EXPECT_TRUE(command.ask(request).failed_with(ErrorCode::kNoSpace));
-  ASSERT_TRUE(command.ask(FinalizeRequest{}));
-  const Result<AddMasterReply> refused = command.ask(request);
-  ASSERT_TRUE(refused.failed_with(ErrorCode::kInvalid));
-  EXPECT_TRUE(refused.error().context.contains("runs cairn-master 0.6.0")) << refused.error().context;
-  EXPECT_EQ(old.program<OlderMaster>()->invitations, 1);
-  EXPECT_EQ(master.server()->log().members().size(), 1u);
+TEST(AddMaster, RefusesAnOlderMaster) {
+  for (const auto& [program, remedy] : {std::pair{"cairn-master 0.6.0", "upgrade through 0.7.0"},
+                                        std::pair{"cairn-master 0.7.0", "upgrade it to the release of the leader"}}) {
+    testing::SimMaster master(1, {});
+    testing::SimClient command(master, "command", "");
+    master.add_client("old").start([program](World& world) { return std::make_shared<OlderMaster>(world, program); });
+    const std::string refusal = command.ask(AddMasterRequest{.address = "old:9400"}).error().context;
+    EXPECT_TRUE(refusal.contains(program) && refusal.contains(remedy)) << refusal;
+    EXPECT_EQ(master.server()->log().members().size(), 1u);
+  }
 }
 
 TEST(AddMaster, WaitsForAWhileForAMemberThatReopensItsState) {

@@ -27,7 +27,7 @@ class FootprintsTest : public ::testing::Test {
       master_.simulator().run_for(milliseconds(500));
       ASSERT_TRUE(bert_.ask(RenewSessionRequest{.known_term = bert_.term()}));
       if (anna_is_absent_) continue;
-      ASSERT_TRUE(anna_.ask(RenewSessionRequest{.known_term = anna_.term(), .sends_origins = true}));
+      ASSERT_TRUE(anna_.ask(RenewSessionRequest{.known_term = anna_.term()}));
     }
   }
   // No session holds the result, and no later inode has its bit.
@@ -139,16 +139,6 @@ TEST_F(FootprintsTest, TheRecordEndsWithItsSession) {
   anna_is_absent_ = true;
   pass(seconds(2));
   EXPECT_FALSE(machine().footprint(anna_.session()));
-}
-
-TEST(Footprints, AnUnfinalizedClusterStoresNone) {
-  MasterSettings settings;
-  settings.begin_finalized = false;
-  SimMaster master(1, settings);
-  SimClient anna(master, "anna");
-  anna.make("f");
-  master.simulator().run_for(seconds(3));
-  EXPECT_FALSE(master.server()->machine().footprint(anna.session()));
 }
 
 // Anna is cut off together with the leader. Each inode has a bit of its own.

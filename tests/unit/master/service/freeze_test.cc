@@ -21,8 +21,6 @@ class FreezeTest : public ::testing::Test {
   using Mutation = SimClient::Waiting<MutateRequest>;
 
   void SetUp() override {
-    for (SimClient* mount : {&anna_, &bert_, &cora_})
-      ASSERT_TRUE(mount->ask(RenewSessionRequest{.known_term = mount->term(), .takes_orders = true}));
     in_ = make(kRootInode, "in", FileType::kDirectory);
     out_ = make(kRootInode, "out", FileType::kDirectory);
     ASSERT_TRUE(succeeds(snapshot(in_)));
@@ -149,7 +147,7 @@ TEST_F(FreezeTest, OnlyTheMountWithTooManyLeasesCountsAsAWriterUnread) {
   const InodeId file = make(out_, "f");
   master_.restart();
   for (SimClient* client : {&admin_, &anna_, &bert_, &cora_}) {
-    RenewSessionRequest renewal{.takes_orders = true};
+    RenewSessionRequest renewal;
     renewal.known_term = client->ask(renewal).value().term;
     if (client == &cora_) renewal.leases = {{file, true}};
     for (uint64_t i = 0; client == &bert_ && i < kSearchedLeasesMax; ++i)

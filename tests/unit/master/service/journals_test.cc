@@ -398,9 +398,6 @@ class TogetherInADirectory : public JournalsTest {
     JournalsTest::SetUp();
     ASSERT_TRUE(bert_.mutate(GrantInodesOp{1000}));
   }
-  void says_that_it_lends(SimClient& client) {
-    ASSERT_TRUE(client.ask(RenewSessionRequest{.known_term = client.term(), .lends_directories = true}));
-  }
   // `other` answers all its recalls until the answer arrives.
   template <class Answer>
   void wait(const Answer& answer, SimClient& other) {
@@ -428,8 +425,6 @@ class TogetherInADirectory : public JournalsTest {
 };
 
 TEST_F(TogetherInADirectory, TheyHaveItByTurns) {
-  says_that_it_lends(anna_);
-  says_that_it_lends(bert_);
   EXPECT_FALSE(bert_gets_it());
   work();
   EXPECT_TRUE(bert_gets_it());
@@ -437,21 +432,11 @@ TEST_F(TogetherInADirectory, TheyHaveItByTurns) {
 
 // The kernel asks for the directory's attributes before each change of names.
 TEST_F(TogetherInADirectory, AskingForAttributesTakesATurn) {
-  says_that_it_lends(anna_);
-  says_that_it_lends(bert_);
   EXPECT_FALSE(bert_gets_it());
   work();
   auto attributes = anna_.begin(GetAttributesRequest{.inode = d_});
   wait(attributes, bert_);
   EXPECT_TRUE((**attributes)->lease.exclusive);
-}
-
-// The kernel of an older mount would keep names that others change meanwhile.
-TEST_F(TogetherInADirectory, AnOlderMountHasNoTurnsAndLeavesNoneToOthers) {
-  says_that_it_lends(bert_);
-  EXPECT_FALSE(bert_gets_it());
-  work();
-  EXPECT_FALSE(bert_gets_it());
 }
 
 }  // namespace

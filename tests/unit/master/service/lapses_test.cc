@@ -15,14 +15,13 @@ using ::testing::HasSubstr;
 using testing::SimClient;
 using testing::SimMaster;
 
-// Anna falls silent. Bert is a mount of an older version, so his session does not lapse.
+// Anna falls silent.
 class LapsesTest : public ::testing::Test {
  protected:
   static constexpr Duration kSessionTime = 3s;
   static inline const FileLock kLock{.owner = 7, .mode = LockMode::kExclusive, .end = kLockRangeEnd};
 
-  explicit LapsesTest(Duration grace = 1h, bool finalized = true)
-      : master_(1, {.begin_finalized = finalized, .session_time = kSessionTime, .session_grace = grace}) {
+  explicit LapsesTest(Duration grace = 1h) : master_(1, {.session_time = kSessionTime, .session_grace = grace}) {
     renew(anna_);
     file_ = make("f");
   }
@@ -34,10 +33,7 @@ class LapsesTest : public ::testing::Test {
     return reply.duration_ms;
   }
   RenewSessionRequest renewal(const SimClient& mount, std::vector<HeldLease> leases = {}) const {
-    return {.known_term = mount.term(),
-            .leases = std::move(leases),
-            .takes_orders = true,
-            .sends_origins = &mount != &bert_};
+    return {.known_term = mount.term(), .leases = std::move(leases)};
   }
   // Only Bert renews meanwhile.
   void pass(Duration time) {
@@ -126,13 +122,12 @@ TEST_F(LapsesTest, ASilentMountKeepsItsLockAndItsExclusiveLease) {
   EXPECT_EQ(master_.server()->machine().locks(file_).all().size(), 1U);
 }
 
-TEST_F(LapsesTest, ACommandAndAnOlderMountDoNotLapse) {
+TEST_F(LapsesTest, ACommandDoesNotLapse) {
   SimClient command(master_, "command", "");
   renew(command);
   master_.simulator().run_for(kSessionTime + 1500ms);
   EXPECT_TRUE(has_lapsed(anna_));
   EXPECT_FALSE(lives(command));
-  EXPECT_FALSE(lives(bert_));
 }
 
 struct ShortGraceTest : LapsesTest {
@@ -154,10 +149,10 @@ TEST_F(NoGraceTest, TheSessionEndsWithItsTime) {
   EXPECT_FALSE(lives(anna_));
 }
 
-struct UnfinalizedLapsesTest : LapsesTest {
-  UnfinalizedLapsesTest() : LapsesTest(1h, false) {}
+struct LapsesWithoutGrace : LapsesTest {
+  LapsesWithoutGrace() : LapsesTest(0s) {}
 };
-TEST_F(UnfinalizedLapsesTest, TheSessionEndsWithItsTime) {
+TEST_F(LapsesWithoutGrace, TheSessionEndsWithItsTime) {
   EXPECT_FALSE(master_.server()->machine().session(anna_.session())->owner);
   pass(kSessionTime + 1500ms);
   EXPECT_FALSE(lives(anna_));
@@ -370,11 +365,11 @@ TEST_F(LapsesTest, AScheduleEndsASilentWriterOnlyAfterFiveMinutes) {
 
 TEST_F(LapsesTest, MountingAgainEndsTheOldSession) {
   fall_silent();
-  ASSERT_TRUE(bert_.ask(OpenSessionRequest{.host = "anna", .mountpoint = "/mnt", .sends_origins = true}));
-  ASSERT_TRUE(anna_.ask(OpenSessionRequest{.host = "anna", .mountpoint = "/other", .sends_origins = true}));
+  ASSERT_TRUE(bert_.ask(OpenSessionRequest{.host = "anna", .mountpoint = "/mnt"}));
+  ASSERT_TRUE(anna_.ask(OpenSessionRequest{.host = "anna", .mountpoint = "/other"}));
   pass(2s);
   EXPECT_TRUE(lives(anna_));
-  ASSERT_TRUE(anna_.ask(OpenSessionRequest{.host = "anna", .mountpoint = "/mnt", .sends_origins = true}));
+  ASSERT_TRUE(anna_.ask(OpenSessionRequest{.host = "anna", .mountpoint = "/mnt"}));
   pass(2s);
   EXPECT_FALSE(lives(anna_));
 }

@@ -37,7 +37,7 @@ class RecallsTest : public ::testing::Test {
     return term;
   }
 
-  SimMaster master_{1, recalls_settings()};
+  SimMaster master_{1, {.session_time = seconds(3), .session_grace = {}}};  // LapsesTest has the sessions that lapse
   SimClient anna_{master_, "anna"};
   SimClient bert_{master_, "bert"};
 };

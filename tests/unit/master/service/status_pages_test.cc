@@ -49,14 +49,12 @@ TEST_F(StatusPages, TogetherHaveEverySessionOnce) {
   EXPECT_EQ(seen.size(), kSessions);
 }
 
-// An older `cairn` does not ask for further pages.
-TEST_F(StatusPages, WhoKnowsOfNoPagesGetsWhatFits) {
+TEST_F(StatusPages, ARequestWithoutALimitGetsWhatFits) {
   Result<StatusReply> all = client_.ask(StatusRequest{});
   ASSERT_TRUE(all) << all.error().message();
   EXPECT_GT(all->sessions.size(), 300u);
   EXPECT_LT(all->sessions.size(), kSessions);
-  EXPECT_TRUE(std::ranges::any_of(
-      all->warnings, [](const std::string& warning) { return warning.contains("of 1500 sessions are listed"); }));
+  EXPECT_TRUE(all->more_sessions);
 }
 
 }  // namespace

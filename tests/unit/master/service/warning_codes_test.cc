@@ -13,20 +13,13 @@ using ::testing::ElementsAre;
 using ::testing::Field;
 using ::testing::HasSubstr;
 
-TEST(WarningCodes, TheLeaderSendsCodesAndTheSameAsSentences) {
+TEST(WarningCodes, TheLeaderSendsCodes) {
   MasterSettings settings;
   settings.inodes_max = 1;
   testing::SimServers servers(0, settings);
   const StatusReply status = servers.client.ask(StatusRequest{}).value();
-  EXPECT_THAT(warnings_of(status), Contains(Field(&Warning::code, "cannot_write")));
-  EXPECT_THAT(warnings_of(status), Contains(Field(&Warning::code, "inodes_exhausted")));
-  EXPECT_EQ(status.warnings, sentences_of(status.coded_warnings));
-}
-
-TEST(WarningCodes, AnOlderLeadersSentencesStayAsTheyAre) {
-  const StatusReply old{.warnings = {"a is full: add a disk"}};
-  EXPECT_THAT(warnings_of(old), ElementsAre(Field(&Warning::code, "unclassified")));
-  EXPECT_EQ(sentences_of(warnings_of(old)), old.warnings);
+  EXPECT_THAT(status.coded_warnings, Contains(Field(&Warning::code, "cannot_write")));
+  EXPECT_THAT(status.coded_warnings, Contains(Field(&Warning::code, "inodes_exhausted")));
 }
 
 TEST(WarningCodes, ThousandsOfOneCodeHideNoOther) {
@@ -34,8 +27,8 @@ TEST(WarningCodes, ThousandsOfOneCodeHideNoOther) {
   warnings.push_back(make_warning(WarningCode::kCannotWrite, "full"));
   StatusReply reply;
   set_warnings(reply, warnings);
-  ASSERT_EQ(reply.warnings.size(), 51U);
-  EXPECT_THAT(reply.warnings[49], HasSubstr("4950 more"));
+  ASSERT_EQ(reply.coded_warnings.size(), 51U);
+  EXPECT_THAT(reply.coded_warnings[49].text, HasSubstr("4950 more"));
   EXPECT_EQ(reply.coded_warnings[50].code, "cannot_write");
 }
 

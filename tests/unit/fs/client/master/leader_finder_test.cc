@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <map>
 
+#include "common/base/error_detail.h"
 #include "common/sim/sim_world.h"
 
 namespace cairn {
@@ -58,8 +59,8 @@ struct FakeMaster {
       (void)co_await never.future();
     }
     if (!script.leading) {
-      std::string hint = to_string(script.leader) + " " + script.leader_address + " " + std::to_string(script.term);
-      co_return Error(ErrorCode::kNotLeader, script.leader ? hint : std::string());
+      if (!script.leader) co_return Error(ErrorCode::kNotLeader);
+      co_return other_master_leads(script.leader, script.leader_address, script.term);
     }
     AttributesReply reply;
     reply.attributes.inode = InodeId(script.term);
@@ -73,7 +74,7 @@ struct FakeMaster {
 
 struct FakeChunkserver {
   FakeChunkserver(World& world, const std::string& name)
-      : rpc(world, {.hello = {.cluster = kCluster, .program = "cairn-chunkserver 0.1.0"}}) {
+      : rpc(world, {.hello = {.cluster = kCluster, .program = "cairn-chunkserver 0.8.0"}}) {
     EXPECT_TRUE(rpc.listen(*parse_address(name + ":9400")));
   }
   RpcServer rpc;

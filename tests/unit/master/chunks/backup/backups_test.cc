@@ -122,7 +122,6 @@ class BackupPlanTest : public ::testing::Test {
   BackupFacts facts_{.files = {{.index = 100, .begun_ns = ago(1h), .whole = true}},
                      .interval = 10min,
                      .dump_period = 2h,
-                     .may_keep_logs = true,
                      .files_changed_at = 400,
                      .first = 50,
                      .applied = 400};
@@ -159,12 +158,6 @@ TEST_F(BackupPlanTest, EntriesAreStoredBeforeACheckpointRemovesThem) {
   facts_.checkpoint = 4000;
   EXPECT_TRUE(plan().log_is_due());
   EXPECT_EQ(plan().age(), 0s) << "no file has changed";
-}
-
-TEST_F(BackupPlanTest, OlderMastersGetOnlyDumps) {
-  facts_.may_keep_logs = false;
-  EXPECT_TRUE(plan().dump_is_due());
-  EXPECT_FALSE(plan().log_is_due());
 }
 
 }  // namespace

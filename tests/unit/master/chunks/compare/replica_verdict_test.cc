@@ -31,7 +31,6 @@ class ReplicaVerdicts : public ::testing::Test {
     uint64_t floor = 0;  // with a joiner: the metadata was recovered, and the pending version is above this one
     // The pass:
     bool is_routine = false;
-    bool knows_moves = true;
   };
 
   // Valid until the next call.
@@ -53,8 +52,7 @@ class ReplicaVerdicts : public ::testing::Test {
             .formerly = {&kFormer, 1},
             .next_chunk = kNext,
             .version_floor = given.floor,
-            .is_routine = given.is_routine,
-            .knows_moves = given.knows_moves};
+            .is_routine = given.is_routine};
   }
 
  private:
@@ -103,7 +101,6 @@ TEST_F(ReplicaVerdicts, OnlyAReplicaThatNoRecordNeedsIsDeleted) {
       {"moved, from an abandoned bump", {.version = 6, .named = kFormer}, kGarbage},
       {"moved, but lacks writes", {.sequence = 8, .named = kFormer}, kGarbage},
       {"moved, but incomplete", {.is_complete = false, .named = kFormer}, kGarbage},
-      {"moved, with old masters", {.named = kFormer, .knows_moves = false}, kGarbage},
   };
   for (const auto& row : rows) {
     EXPECT_EQ(judge_replica(facts(row.given)), row.verdict) << row.name;

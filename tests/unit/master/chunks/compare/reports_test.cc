@@ -122,52 +122,27 @@ TEST(ComparisonOfNewestChunks, KeepsAServerOfOtherMastersOut) {
   EXPECT_FALSE(servers.client.mutate(grant));
 }
 
-// Chunkservers up to 0.3.0 send their chunks.
-class Reports : public ::testing::Test {
- protected:
-  void register_server(uint64_t id) {
-    RegisterServerRequest request{.server = ServerId{id}, .address = "nowhere:1", .incarnation = 1, .boot_id = "boot"};
-    request.space = {.total_bytes = 1ull << 40, .free_bytes = 1ull << 40, .stores = 1};
-    ASSERT_TRUE(anna_.ask(request));
-  }
-  Result<EmptyReply> report(uint64_t server, const std::vector<uint64_t>& chunks) {
-    ChunkReportRequest request{.server = ServerId{server}, .incarnation = 1, .first = true, .chunks = {}};
-    for (uint64_t chunk : chunks)
-      request.chunks.push_back({.chunk = ChunkId{chunk}, .version = 1});
-    return anna_.ask(std::move(request));
-  }
-  uint64_t garbage() {
-    master_.simulator().run_for(100ms);
-    return master_.server()->machine().counters().garbage;
-  }
-
-  SimMaster master_{1, {}};
-  SimClient anna_{master_, "anna"};
-};
-
 // Masters that started with empty records must neither delete the files of an earlier cluster, nor mix them with new
 // ones.
-TEST_F(Reports, AServerWithChunksThatWereNeverCreatedIsRefused) {
-  register_server(5);
-  EXPECT_TRUE(report(5, {1, 7}).failed_with(ErrorCode::kWrongCluster));
-  EXPECT_EQ(garbage(), 0u);
-  EXPECT_EQ(master_.server()->machine().counters().next_chunk, 1u);
-  RegisterServerRequest again{.server = ServerId{5}, .address = "nowhere:1", .incarnation = 1, .boot_id = "boot"};
-  EXPECT_TRUE(anna_.ask(again).failed_with(ErrorCode::kWrongCluster));
-  GrantChunksOp grant{.goal = 1, .min_copies = 1, .placements = std::vector<std::vector<ServerId>>(1)};
-  EXPECT_FALSE(anna_.mutate(grant)) << "a refused server must not get chunks";
-  again.incarnation = 2;
-  EXPECT_TRUE(anna_.ask(again)) << "after a restart, it may be empty";
-}
-
-TEST_F(Reports, TheWarningAboutARefusedServerEndsWhenItIsReplaced) {
-  const auto refusals = [this] {
-    return std::ranges::count(anna_.ask(StatusRequest{}).value().coded_warnings, "chunkserver_refused", &Warning::code);
+TEST(Reports, AServerWithChunksThatWereNeverCreatedIsRefusedUntilItIsReplaced) {
+  SimMaster master(1, {});
+  SimClient anna(master, "anna", "");
+  const auto refusals = [&anna] {
+    return std::ranges::count(anna.ask(StatusRequest{}).value().coded_warnings, "chunkserver_refused", &Warning::code);
   };
-  register_server(5);
-  EXPECT_FALSE(report(5, {1, 7}));
+  testing::SimServer server(master, 5);
+  server.hold(ChunkId{1}, 1, 100);
+  server.hold(ChunkId{7}, 1, 100);
+  master.simulator().run_for(3s);
   EXPECT_EQ(refusals(), 1);
-  register_server(6);
+  EXPECT_EQ(master.server()->machine().counters().garbage, 0u);
+  EXPECT_EQ(master.server()->machine().counters().next_chunk, 1u);
+  GrantChunksOp grant{.goal = 1, .min_copies = 1, .placements = std::vector<std::vector<ServerId>>(1)};
+  EXPECT_FALSE(anna.mutate(grant)) << "a refused server must not get chunks";
+  server.kill();
+  server.replace_disk(6);
+  server.start(master);
+  master.simulator().run_for(3s);
   EXPECT_EQ(refusals(), 0);
 }
 

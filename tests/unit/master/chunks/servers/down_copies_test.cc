@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/proto/warnings.h"
 #include "tests/unit/master/chunks/sim_server.h"
 
 namespace cairn {
@@ -56,7 +57,7 @@ TEST_F(DownCopiesTest, TheWarningHasTheSameNumberAsTheStatus) {
   ASSERT_TRUE(status);
   EXPECT_EQ(status->health.under_goal, 1u);
   EXPECT_EQ(status->reachable.under_goal, 2u);
-  EXPECT_THAT(status->warnings,
+  EXPECT_THAT(sentences_of(status->coded_warnings),
               ::testing::Contains(::testing::StartsWith("2 chunks have fewer copies than their goal")));
 }
 

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/proto/warnings.h"
 #include "tests/unit/master/chunks/sim_server.h"
 
 namespace cairn {
@@ -15,7 +16,8 @@ TEST(ReachWatch, AnotherProcessAtTheAddressDoesNotCount) {
   servers.run_for(20s);
   const StatusReply status = servers.client.ask(StatusRequest{}).value();
   EXPECT_FALSE(status.servers.front().alive);
-  EXPECT_THAT(status.warnings, ::testing::Contains(::testing::HasSubstr("another process answers")));
+  EXPECT_THAT(sentences_of(status.coded_warnings),
+              ::testing::Contains(::testing::HasSubstr("another process answers")));
 }
 
 TEST(ReachWatch, ABusyServerStaysUp) {

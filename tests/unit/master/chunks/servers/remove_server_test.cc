@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <gtest/gtest.h>
 
+#include "common/proto/warnings.h"
 #include "tests/unit/master/chunks/sim_server.h"
 
 namespace cairn {
@@ -16,7 +17,7 @@ class RemoveServerTest : public ::testing::Test {
     return servers_.client.ask(RemoveServerRequest{.server = ServerId{id}, .force = force});
   }
   bool warns_of(std::string_view words) {
-    const std::vector<std::string> warnings = servers_.client.ask(StatusRequest{}).value().warnings;
+    const std::vector<std::string> warnings = sentences_of(servers_.client.ask(StatusRequest{}).value().coded_warnings);
     return std::ranges::any_of(warnings, [words](const std::string& one) { return one.contains(words); });
   }
   SimServers servers_{4};

@@ -1,6 +1,7 @@
 // After a recovery from a metadata dump, chunks are used only when all chunkservers have reported theirs.
 #include <gtest/gtest.h>
 
+#include "common/proto/warnings.h"
 #include "common/sim/memory_store.h"
 #include "master/core/command_codec.h"
 #include "master/core/dump_maker.h"
@@ -240,7 +241,7 @@ TEST_F(RestoredChunksTest, TheStatusWarnsOfSnapshotsWithLaterData) {
   SimClient client(servers_.master, "after it");
   servers_.run_for(20s);
   const auto names_it = [](const std::string& text) { return text.contains("may show later data, as in inode"); };
-  EXPECT_TRUE(std::ranges::any_of(client.ask(StatusRequest{}).value().warnings, names_it));
+  EXPECT_TRUE(std::ranges::any_of(sentences_of(client.ask(StatusRequest{}).value().coded_warnings), names_it));
 }
 
 // A disk with a newer version misses the import. The other copy has the recorded version, and repair is refused.

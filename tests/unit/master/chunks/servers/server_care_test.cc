@@ -1,6 +1,7 @@
 // Commands of administrators for chunkservers: draining and maintenance.
 #include <gtest/gtest.h>
 
+#include "common/proto/warnings.h"
 #include "tests/unit/master/chunks/sim_server.h"
 
 namespace cairn {
@@ -16,7 +17,7 @@ class ServerCareTest : public ::testing::Test {
         CareForServerRequest{.server = ServerId{id}, .care = care, .for_ms = for_ms, .folder = {}});
   }
   static bool warns_of(SimServers& servers, std::string_view words) {
-    const std::vector<std::string> warnings = servers.client.ask(StatusRequest{}).value().warnings;
+    const std::vector<std::string> warnings = sentences_of(servers.client.ask(StatusRequest{}).value().coded_warnings);
     return std::ranges::any_of(warnings, [words](const std::string& one) { return one.contains(words); });
   }
 };

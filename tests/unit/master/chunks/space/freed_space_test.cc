@@ -55,13 +55,6 @@ TEST_F(FreedSpaceTest, AWriterWaitsWhileTheServersMakeProgress) {
   EXPECT_TRUE(refused(open_.chunk));
 }
 
-TEST_F(FreedSpaceTest, AnOlderMountReportsFullServersOnlyInItsReason) {
-  report(0, kMiB);
-  const Result<OpenChunkReply> reply = refused(open_.chunk, ErrorCode{}, "no_space: full");
-  ASSERT_FALSE(reply);
-  EXPECT_TRUE(waits_for_room(reply.error())) << reply.error().message();
-}
-
 TEST_F(FreedSpaceTest, AWriterGivesUpIfTheServersMakeNoProgress) {
   report(0, kMiB);
   EXPECT_NEAR(seconds_of_waiting(), 30, 1);
@@ -74,7 +67,7 @@ TEST_F(FreedSpaceTest, AWriterDoesNotWaitForAServerThatHasSpace) {
   EXPECT_TRUE(refused(open_.chunk).failed_with(ErrorCode::kNoSpace));
 }
 
-TEST_F(FreedSpaceTest, OlderServersGetThreeHeartbeatsAfterADeletion) {
+TEST_F(FreedSpaceTest, ServersThatReportNoFreeingGetThreeHeartbeatsAfterADeletion) {
   servers_.write("old");
   report(0, 0);
   ASSERT_TRUE(servers_.client.mutate(UnlinkOp{.parent = kRootInode, .name = "old", .holders = {}}));
