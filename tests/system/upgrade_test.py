@@ -1,8 +1,8 @@
-"""Upgrades a cluster from an earlier release to this one, server by server, while programs use it. Masters go back
-while one of them is still old, to 0.6.0 until the upgrade is finalized, and to 0.7.0 at any time.
+"""Upgrades a cluster from an earlier release to this one. From 0.7.0, it goes server by server, while programs use the
+cluster, and also back. From all others, everything stops once, and this release opens the stored data.
 Builds the earlier release first.
 
-    upgrade_test.py [VERSION|COMMIT...]        default: all versions below
+    upgrade_test.py [VERSION|COMMIT...]        default: all versions below. Other commits count as 0.7.0
 """
 
 import contextlib
@@ -10,7 +10,6 @@ import errno
 import fcntl
 import json
 import os
-import subprocess
 import sys
 import time
 from typing import NamedTuple
@@ -21,41 +20,42 @@ from support.earlier_releases import build
 from support.restart_checks import keeps_what_is_open
 from support.restarts import LONG_SESSIONS, Mount
 from support.tree_tools import (MIB, assert_consistent, assert_tree, assert_usage, attempt, cairn, cairn_json, describe, fails, make_varied_tree,
-                                read, refused, tmpfs_on, trash_paths, write)
+                                read, trash_paths, write)
 from support.upkeep import HEAVY, Load
 
 
 class Release(NamedTuple):
     commit: str
-    goes_back: bool = True  # its chunkserver opens a directory that this release has used
     has_trees: bool = False  # it has a trash, snapshots and quotas
-    remounts: bool = False  # `cairn remount` can replace the process of its mounts
-    has_cold_data: bool = False  # it also has `cairn top`, and an index of the trash
+    has_cold_data: bool = False  # it also has an index of the trash
     has_lists: bool = False  # it has lists of changes, locked snapshots and compression
-    same_level: bool = False  # it has this release's apply level, so there is nothing to finalize
+    rolls: bool = False  # its programs can run beside those of this release
 
 
 # As in docs/older-releases.md, "Versions".
 RELEASES = {
-    "0.1.0": Release("5ff77f7", goes_back=False),
+    "0.1.0": Release("5ff77f7"),
     "0.1.1": Release("ec43ad4"),
     "0.2.0": Release("76cd37c"),
-    "0.3.0": Release("20834fd0", has_trees=True, remounts=True),
-    "0.4.0": Release("aff30d72", has_trees=True, remounts=True, has_cold_data=True),
-    "0.5.0": Release("7e957e64", has_trees=True, remounts=True, has_cold_data=True),
-    "0.6.0": Release("60bc247a", has_trees=True, remounts=True, has_cold_data=True, has_lists=True),
-    "0.7.0": Release("48839ae2", has_trees=True, remounts=True, has_cold_data=True, has_lists=True, same_level=True),
+    "0.3.0": Release("20834fd0", has_trees=True),
+    "0.4.0": Release("aff30d72", has_trees=True, has_cold_data=True),
+    "0.5.0": Release("7e957e64", has_trees=True, has_cold_data=True),
+    "0.6.0": Release("60bc247a", has_trees=True, has_cold_data=True, has_lists=True),
+    "0.7.0": Release("48839ae2", has_trees=True, has_cold_data=True, has_lists=True, rolls=True),
 }
 NEW = local_cluster.BIN
+REMEDY = "upgrade through 0.7.0"
 
 
 def find_release(name):
     """`name` is a version or any commit."""
     by_commit = {release.commit: release for release in RELEASES.values()}
-    return RELEASES.get(name) or by_commit.get(name) or Release(name)
+    return RELEASES.get(name) or by_commit.get(name) or RELEASES["0.7.0"]._replace(commit=name)
 
 
 class Mixed(Cluster):
+    rolls = False  # as in Release
+
     def use(self, programs):
         """Selects the programs for the next starts."""
         local_cluster.BIN, local_cluster.CAIRN = programs, os.path.join(programs, "cairn")
@@ -73,16 +73,30 @@ class Mixed(Cluster):
         heard = told and all(s["alive"] and s["silent_ms"] < passed_ms for s in told["servers"])
         return heard and told["chunks"]["under_goal"] + told["chunks"]["at_risk"] == 0
 
-    def wait_for_renewals(self):
-        time.sleep(3)  # until a renewal is due, because other messages also reset idle_ms
-        began = time.monotonic()
+    def down(self):
+        for path in list(self.mounts):
+            self.umount(path)
+        run([local_cluster.CAIRN, "local", "down", local_cluster.DIRECTORY_OPTION, self.dir])
 
-        def heard():
-            passed_ms = (time.monotonic() - began) * 1000
-            told = self.told()
-            return told and all(session["idle_ms"] < passed_ms for session in told["sessions"])
+    def stop_all(self):
+        """Two servers crash, so that the next release must also recover their directories."""
+        for path in list(self.mounts):
+            self.umount(path)
+        self.kill("master")
+        self.kill("chunkserver-1")
+        self.down()
 
-        wait_for("all mounts to renew their sessions", heard)
+    def upgrade(self):
+        """Mounts keep their program if the release rolls. Otherwise this release mounts the same paths again."""
+        if self.rolls:
+            self.restart_all(NEW)
+            return
+        names = [os.path.basename(path) for path in self.mounts]
+        self.stop_all()
+        self.use(NEW)
+        self.up()
+        for name in names:
+            self.mount(name)
 
     def restart_all(self, programs):
         """In the order of docs/upgrade.md: masters, with the leader last, then chunkservers."""
@@ -101,23 +115,11 @@ class Mixed(Cluster):
             wait_for(f"all to be well after the restart of {name}", lambda killed=killed: self.leader() and self.well(killed))
 
 
-def old_servers_are_not_reported(cluster):
-    refused("older version", "top", "--master", cluster.masters())
-    assert "are not reported" in attempt("doctor", "--master", cluster.masters()).stdout
-
-
-def an_old_mount_is_not_reported(cluster, old_mount, new_mount):
-    def reported():
-        return {row["name"].partition(":")[2]: row["reported"] for row in cairn_json("top", "--master", cluster.masters())["mounts"]}
-
-    wait_for("the mounts in top", lambda: reported() == {old_mount: False, new_mount: True})
-    refused("older version", "trace", old_mount, "--past")
-
-
 @contextlib.contextmanager
-def old_cluster(old):
+def old_cluster(old, release):
     """Yields a cluster of the earlier release, and its mount with the directory `tree`."""
     cluster = Mixed(chunkservers=4, masters=3)
+    cluster.rolls = release.rolls
     try:
         cluster.use(old)
         cluster.up()
@@ -130,17 +132,15 @@ def old_cluster(old):
         cluster.logs()
         raise
     finally:
-        cluster.use(old)
+        cluster.use(NEW)
         cluster.clean()
 
 
-def upgrade_under_load(cluster, old, mnt, release):
-    if not release.has_cold_data:
-        old_servers_are_not_reported(cluster)
+def upgrade_under_load(cluster, old, mnt):
     os.mkdir(f"{mnt}/load")
     with Load(f"{mnt}/load", workers=2, **HEAVY) as load:
         load.wait_for_steps(6)
-        first = cluster.masters_in_order()[:2]  # a downgrade is possible until the last master is new
+        first = cluster.masters_in_order()[:2]
         cluster.restart(first, NEW)
         load.wait_for_steps(6)
         cluster.restart(first, old)
@@ -149,8 +149,6 @@ def upgrade_under_load(cluster, old, mnt, release):
         for writer, reader in ((mnt, other), (other, mnt)):
             write(f"{writer}/shared", writer.encode())
             assert read(f"{reader}/shared") == writer.encode()
-        if not release.has_cold_data:
-            an_old_mount_is_not_reported(cluster, mnt, other)
         os.mkdir(f"{other}/second")
         with Load(f"{other}/second", workers=1) as second:
             second.wait_for_steps()
@@ -163,110 +161,99 @@ def upgrade_under_load(cluster, old, mnt, release):
     assert checked.returncode == 0, checked.stdout
 
 
-def new_features_cover_old_files(cluster, old, old_mount):
-    """The earlier release has created the tree, and still runs `old_mount`."""
-    tree = cluster.mount("features") + "/tree"
-    refused("older version", "trash", "get", old_mount)
+def write_under_load(directory):
+    os.mkdir(directory)
+    with Load(directory, workers=2, **HEAVY) as load:
+        load.wait_for_steps(6)
+    return load
+
+
+def old_programs_are_refused_but_their_files_survive(cluster, old, mount):
+    old_load = write_under_load(f"{mount}/old")
+    tree = describe(f"{mount}/tree")
+    done = attempt("status", "--master", cluster.masters())
+    assert done.returncode != 0 and REMEDY in done.stdout, done.stdout
+
+    cluster.stop_all()
+    cluster.use(NEW)
+    cluster.start_masters()
+    cluster.use(old)
+    cluster.start("chunkserver-2")
+    cluster.use(NEW)
+    wait_for("the old chunkserver to be refused", lambda: REMEDY in cluster.log_text())
+    cluster.kill("chunkserver-2")
+
+    cluster.up()
+    cluster.mount(os.path.basename(mount))
+    assert cluster.status()["format"]["finalized"]
+    new_load = write_under_load(f"{mount}/new")
+    cairn("sync", mount)
+    old_load.check_all()
+    new_load.check_all()
+    assert_tree(f"{mount}/tree", tree)
+    assert_consistent(cluster)
+
+
+def new_trees_cover_old_files(cluster, mount):
+    """The cluster is upgraded. A release without a trash, snapshots and quotas has created the tree."""
+    tree = f"{mount}/tree"
     cairn("trash", "set", tree, "1d")
     cairn("usage", "on", tree)
     cairn("quota", "set", tree, "--bytes", str(assert_usage(tree)["bytes"] + MIB))
-    for _ in range(2):  # the old mount learns of limits when it renews its session; a second renewal follows the first one's reply
-        cluster.wait_for_renewals()
-    with fails(errno.EDQUOT), open(f"{old_mount}/tree/too large", "wb") as f:
+    with fails(errno.EDQUOT), open(f"{tree}/too large", "wb") as f:
         f.write(b"x" * (2 * MIB))
         f.flush()
         os.fsync(f.fileno())
-    os.unlink(f"{old_mount}/tree/too large")
-    write(f"{old_mount}/tree/removed", b"by the old mount")
-    cairn("sync", old_mount)  # it knows no trash, and would discard the unwritten data of a removed file
-    os.unlink(f"{old_mount}/tree/removed")
+    os.unlink(f"{tree}/too large")
+    write(f"{tree}/removed", b"it returns")
+    os.unlink(f"{tree}/removed")
     cairn("trash", "restore", tree, "removed")
-    assert read(f"{tree}/removed") == b"by the old mount"
-    refused("mount", "snapshot", "create", tree)
+    assert read(f"{tree}/removed") == b"it returns"
 
-    cluster.umount(old_mount)
     before = describe(tree)
     cairn("snapshot", "create", tree, "upgraded")
-    # A mount of the earlier release that connects later leaves the snapshot unchanged.
-    cluster.use(old)
-    mount = cluster.mount("old")
-    with open(f"{mount}/tree/large", "r+b") as f:
+    with open(f"{tree}/large", "r+b") as f:
         f.write(b"changed")
-    run(["rm", "-r", f"{mount}/tree/a"])
-    cluster.umount(mount)
+    run(["rm", "-r", f"{tree}/a"])
     assert_tree(f"{tree}/.snapshots/upgraded", before)
     assert_usage(tree)
     assert_consistent(cluster)
 
 
-def old_trees_survive(cluster, old, old_mount):
-    """The earlier release creates a trash, a snapshot and a quota. Both releases then use them, with any leader."""
-    old_cairn, tree = os.path.join(old, "cairn"), f"{old_mount}/tree"
+def an_old_file_is_coded(cluster, mount):
+    """The cluster is upgraded. A release without codes has written the file."""
+    path = f"{mount}/tree/large"
+    data = read(path)
+    cairn("goal", "set", "--now", path, "4+2")
+    wait_for("the file to be coded", lambda: cluster.status()["cold"]["coded_bytes"])
+    assert read(path) == data
+    assert_consistent(cluster)
+
+
+def old_trees_survive(cluster, old, mount):
+    """The earlier release creates a trash, a snapshot and a quota."""
+    old_cairn, tree = os.path.join(old, "cairn"), f"{mount}/tree"
     before = describe(tree)
     for words in (["trash", "set", tree, "1d"], ["quota", "set", tree, "--bytes", "100M"], ["snapshot", "create", tree, "old"]):
         run([old_cairn, *words])
     removed = describe(f"{tree}/with space", directory_times=False)
     run(["rm", "-r", f"{tree}/with space"])
-    cluster.use(NEW)
-    new_tree = cluster.mount("features") + "/tree"
+    cluster.upgrade()
 
-    def use_trees(name):
-        for program, top in ((old_cairn, tree), (os.path.join(NEW, "cairn"), new_tree), (old_cairn, new_tree)):
-            write(f"{top}/file", name.encode())
-            os.unlink(f"{top}/file")
-            run([program, "trash", "restore", top, "file"])
-            run([program, "snapshot", "create", top, name])
-            assert read(f"{top}/.snapshots/{name}/file") == name.encode()
-            run([program, "snapshot", "delete", top, name])
-        assert len(trash_paths(new_tree)) == len(removed)
-        assert_consistent(cluster)
-
-    *first, last = cluster.masters_in_order()
-    cluster.restart(first, NEW)
-    use_trees("old leader")
-    cluster.kill(last)
-    wait_for("a leader of this release", lambda: cluster.leader() in first)
-    cluster.use(old)
-    cluster.start(last)
-    use_trees("new leader")
-    refused("older version", "trash", "limit", new_tree, "1h")
-    cluster.restart(first, old)
-    use_trees("downgraded")
-    cluster.restart_all(NEW)
-    use_trees("upgraded")
-
-    refused("older version", "trash", "limit", tree, "1h")
-    cairn("trash", "limit", new_tree, "1h")
-    cairn("trash", "restore", f"{new_tree}/with space", "--all")
+    write(f"{tree}/file", b"new")
+    os.unlink(f"{tree}/file")
+    cairn("trash", "restore", tree, "file")
+    cairn("snapshot", "create", tree, "new")
+    assert read(f"{tree}/.snapshots/new/file") == b"new"
+    cairn("snapshot", "delete", tree, "new")
+    assert len(trash_paths(tree)) == len(removed)
+    cairn("trash", "limit", tree, "1h")
+    cairn("trash", "restore", f"{tree}/with space", "--all")
     assert_tree(f"{tree}/with space", removed, directory_times=False)
-    assert_tree(f"{new_tree}/.snapshots/old", before)
-    assert "quota exceeded" in run(["fallocate", "--keep-size", "-l", "200M", f"{new_tree}/file"], check=False).stdout
-    assert_usage(new_tree)
+    assert_tree(f"{tree}/.snapshots/old", before)
+    assert "quota exceeded" in run(["fallocate", "--keep-size", "-l", "200M", f"{tree}/file"], check=False).stdout
+    assert_usage(tree)
     assert_consistent(cluster)
-
-
-def coding_waits_for_the_upgrade(cluster, old, old_mount, goes_back):
-    """All servers are new. `old_mount` may still run the earlier release."""
-    if old_mount not in cluster.mounts:
-        cluster.use(old)
-        cluster.mount(os.path.basename(old_mount))
-    cluster.use(NEW)
-    path = cluster.mount("coding") + "/cold"
-    data = os.urandom(2 * MIB)
-    write(f"{old_mount}/cold", data)
-    cairn("goal", "set", "--now", path, "4+2")
-    if goes_back:
-        cluster.restart(["chunkserver-1"], old)
-        cluster.use(NEW)
-        assert f"{cluster.programs()['chunkserver-1']['address']} runs" in cairn("goal", "set", "--now", path, "4+2")
-        cluster.restart(["chunkserver-1"], NEW)
-    wait_for("the old mount to be named", lambda: any(f"{old_mount} runs" in warning for warning in cluster.status()["warnings"]))
-    assert read(f"{old_mount}/cold") == data and not cluster.status()["cold"]["coded_bytes"]
-    cluster.umount(old_mount)
-    wait_for("the file to be coded", lambda: cluster.status()["cold"]["coded_bytes"])
-    assert read(path) == data
-    done = run([os.path.join(old, "cairn"), "mount", cluster.masters(), old_mount], check=False)
-    assert done.returncode != 0 and "coded files" in done.stdout, done.stdout
 
 
 def old_cold_data_survives(cluster, old, old_mount):
@@ -278,10 +265,10 @@ def old_cold_data_survives(cluster, old, old_mount):
     for name in ("coded", "removed"):
         write(f"{top}/{name}", data)
     run([old_cairn, "goal", "set", "--now", f"{top}/coded", "4+2"])
-    wait_for("the file to be coded", lambda: cluster.told()["cold"]["coded_bytes"])
+    wait_for("the file to be coded", lambda: cluster.status()["cold"]["coded_bytes"])
     run([old_cairn, "snapshot", "create", top, "old"])
     os.unlink(f"{top}/removed")
-    cluster.restart_all(NEW)
+    cluster.upgrade()
     wait_for("the old chunks to be counted", lambda: cluster.told()["survives"].get("chunkservers") == 1)
     new_top = cluster.mount("features") + "/cold"
     cairn("trash", "restore", new_top, "removed")
@@ -302,8 +289,7 @@ def old_data_is_compressed_and_then_refused(cluster, old, old_mount):
     text = b"".join(b"line %d\n" % number for number in range(1_000_000)) * 12
     write(f"{old_mount}/tree/text", text)
     expected = describe(f"{old_mount}/tree")
-    cluster.umount(old_mount)
-    run([local_cluster.CAIRN, "local", "down", "--directory", cluster.dir])
+    cluster.down()
     config = f"{cluster.dir}/config/chunkserver-1.toml"
     old_config = f"{config}.old"
     write(old_config, read(config))
@@ -319,25 +305,26 @@ def old_data_is_compressed_and_then_refused(cluster, old, old_mount):
 
 
 def old_lists_locks_and_compression_survive(cluster, old, old_mount):
-    """Each release must read what the other has stored, because both have the same formats until the upgrade is finalized."""
+    """A release that rolls must also read what this one has stored, because both have the same formats."""
     old_cairn, tree = os.path.join(old, "cairn"), f"{old_mount}/tree"
     text = b"".join(b"line %d\n" % number for number in range(1_000_000)) * 12
     write(f"{tree}/text", text)
-    cluster.umount(old_mount)
-    run([old_cairn, "local", "down", "--directory", cluster.dir])
+    cluster.down()
     run([old_cairn, "local", "up", "--directory", cluster.dir, "--compress"])
     mount = Mount(cluster, os.path.basename(old_mount))
     run([old_cairn, "trash", "set", tree, "1d"])
     run([old_cairn, "changes", "on", tree])
     run([old_cairn, "snapshot", "create", tree, "start"])
     states = {}
-    for name, programs in (("old", old), ("upgraded", NEW), ("downgraded", old)):
-        if states:
+    for name, programs in [("old", old), ("upgraded", NEW), *([("downgraded", old)] if cluster.rolls else [])]:
+        if states and not cluster.rolls:
+            cluster.upgrade()
+        elif states:
             cluster.restart_all(programs)
             run([f"{programs}/cairn", "remount", mount.path])
             assert os.path.samefile(f"/proc/{mount.process()}/exe", f"{programs}/cairn")
         # A restart ends a segment, so this release compresses the last text. Each of its three copies saves over half.
-        wait_for("the compressor", lambda: cluster.told()["space"]["saved_bytes"] > 3 * (len(states) + 0.5) * len(text))
+        wait_for("the compressor", lambda: cluster.status()["space"]["saved_bytes"] > 3 * (len(states) + 0.5) * len(text))
         program = os.path.join(programs, "cairn")
         write(f"{tree}/{name}", name.encode() + text)
         states[name] = describe(tree)
@@ -349,50 +336,6 @@ def old_lists_locks_and_compression_survive(cluster, old, old_mount):
             assert "is locked" in run([program, "snapshot", "delete", tree, earlier], check=False).stdout
     mount.check_nothing_lost()
     assert_consistent(cluster)
-
-
-def the_way_back_ends_with_finalize(cluster, old, old_mount):
-    """The cluster works with this release, returns to the earlier one, and is then upgraded for good."""
-    def work_and_check(programs, name):
-        cluster.use(programs)
-        mount = cluster.mount(name)
-        os.mkdir(f"{mount}/{name}")
-        with Load(f"{mount}/{name}", workers=2, **HEAVY) as load:
-            load.wait_for_steps(6)
-            load.end()
-        run([f"{programs}/cairn", "sync", mount])
-        load.check_all()
-        assert_tree(f"{mount}/tree", tree)
-        cluster.umount(mount)
-        run([f"{programs}/cairn", "fsck", "--master", cluster.masters()])
-
-    tree = describe(f"{old_mount}/tree")
-    finalize = ["cluster", "finalize", "--master", cluster.masters()]
-    cluster.restart_all(NEW)
-    work_and_check(NEW, "upgraded")
-    assert cluster.told()["format"]["downgrade_to"] == "0.6.0"
-    assert "downgrade: to 0.6.0 is possible" in attempt("status", "--master", cluster.masters()).stdout
-    cluster.restart_all(old)
-    work_and_check(old, "downgraded")
-
-    cluster.use(NEW)
-    refused("older version", *finalize)
-    cluster.restart(cluster.masters_in_order(), NEW)
-    wait_for("the old chunkservers to be named", lambda: "runs an older version" in attempt(*finalize).stdout)
-    cluster.restart_all(NEW)
-    wait_for("the timer to start", lambda: cluster.told()["format"]["finalizes_in_ms"])
-    assert cairn_json(*finalize)["changed"] and cluster.told()["format"]["finalized"]
-    work_and_check(NEW, "finalized")
-
-    address = f"unix:{cluster.dir}/older.sock"
-    words = [f"{old}/cairn-master", "--join", "--set", f"master.folder={cluster.dir}/older", "--set", f"master.listen={address}"]
-    with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as older:
-        try:
-            wait_for("the older master to listen", lambda: os.path.exists(address.removeprefix("unix:")))
-            refused("cannot read this cluster's metadata", "master", "add", address, "--master", cluster.masters())
-        finally:
-            older.kill()
-    assert len(cluster.told()["masters"]) == 3
 
 
 def the_way_back_stays_open(cluster, old, old_mount):
@@ -422,24 +365,6 @@ def the_way_back_stays_open(cluster, old, old_mount):
     assert_consistent(cluster)
 
 
-def long_timeouts_of_names_are_honored(mount, other):
-    """Up to 0.4.0, the kernel may keep a name for 10 s. The next process does not know which names these are."""
-    for directory in ("single", "whole", "point"):
-        os.mkdir(f"{other}/{directory}")
-        write(f"{other}/{directory}/name", b"")
-    with tmpfs_on(f"{mount.path}/point"):
-        for directory in ("single", "whole"):
-            os.stat(f"{mount.path}/{directory}/name")
-        mount.remount()
-        os.rename(f"{other}/single/name", f"{other}/single/moved")
-        assert not os.path.exists(f"{mount.path}/single/name")
-        for number in range(20):  # the other mount takes the directory's exclusive lease
-            write(f"{other}/whole/{number}", b"")
-        os.rename(f"{other}/whole/name", f"{other}/whole/moved")
-        assert not os.path.exists(f"{mount.path}/whole/name")
-        assert os.path.ismount(f"{mount.path}/point")
-
-
 def a_remount_keeps_open_files(old):
     """The last step of an upgrade: the servers are new, and this release takes over a mount of the earlier one."""
     cluster = Mixed()
@@ -450,7 +375,6 @@ def a_remount_keeps_open_files(old):
         other = cluster.mount("other")
         cluster.use(old)
         mount = Mount(cluster)
-        second = Mount(cluster, "second")
         cluster.use(NEW)
 
         def runs(programs):
@@ -462,9 +386,6 @@ def a_remount_keeps_open_files(old):
         assert not mount.events("mount.durable_close")
         assert "format 3" in run([f"{old}/cairn", "remount", other], check=False).stdout
         mount.check_nothing_lost()
-        cluster.umount(mount.path)
-        long_timeouts_of_names_are_honored(second, other)
-        second.check_nothing_lost()
         cluster.check_logs()
     except BaseException:
         cluster.logs()
@@ -477,24 +398,23 @@ def main():
     for name in sys.argv[1:] or RELEASES:
         release = find_release(name)
         old = build(release.commit)
-        if release.remounts:
+        if release.rolls:
             a_remount_keeps_open_files(old)
             print(f"ok      remount from {name}", flush=True)
-        with old_cluster(old) as (cluster, old_mount):
-            upgrade_under_load(cluster, old, old_mount, release)
-            if not release.has_trees:
-                new_features_cover_old_files(cluster, old, old_mount)
+        with old_cluster(old, release) as (cluster, mount):
+            (upgrade_under_load if release.rolls else old_programs_are_refused_but_their_files_survive)(cluster, old, mount)
             if not release.has_cold_data:
-                coding_waits_for_the_upgrade(cluster, old, old_mount, release.goes_back)
-        if release.has_trees:
-            with old_cluster(old) as (cluster, old_mount):
-                (old_cold_data_survives if release.has_cold_data else old_trees_survive)(cluster, old, old_mount)
-        if release.has_cold_data:
-            with old_cluster(old) as (cluster, old_mount):
-                (old_lists_locks_and_compression_survive if release.has_lists else old_data_is_compressed_and_then_refused)(cluster, old, old_mount)
-        if release.has_lists:
-            with old_cluster(old) as (cluster, old_mount):
-                (the_way_back_stays_open if release.same_level else the_way_back_ends_with_finalize)(cluster, old, old_mount)
+                an_old_file_is_coded(cluster, mount)
+            if not release.has_trees:
+                new_trees_cover_old_files(cluster, mount)
+        for case, applies in ((old_trees_survive, release.has_trees and not release.rolls),
+                              (old_cold_data_survives, release.has_cold_data),
+                              (old_data_is_compressed_and_then_refused, release.has_cold_data and not release.has_lists),
+                              (old_lists_locks_and_compression_survive, release.has_lists),
+                              (the_way_back_stays_open, release.rolls)):
+            if applies:
+                with old_cluster(old, release) as (cluster, mount):
+                    case(cluster, old, mount)
         print(f"ok      from {name}", flush=True)
 
 
