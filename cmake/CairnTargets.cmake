@@ -4,6 +4,8 @@
 #   cairn_library(base SOURCES error.cc ... DEPS cairn::proto Boost::headers ...)
 #       Static library cairn_base with the alias cairn::base; an interface library if it has no SOURCES. DEPS are
 #       public, PRIVATE_DEPS are not. Includes start at the root of the repository: "common/base/result.h".
+#   cairn_library(locks PART_OF rules SOURCES ... DEPS ...), and after all parts: cairn_join_parts(rules)
+#       For small libraries, because each batch costs seconds. cairn::locks then links the one library cairn_rules.
 #   cairn_executable(cairn-master SOURCES main.cc DEPS ...)
 #       <build>/bin/cairn-master. Its own sources are not optimized: code whose speed matters belongs into a library.
 #   cairn_capnp(proto types.capnp meta.capnp IMPORTS cairn::other_schemas)
@@ -18,9 +20,17 @@
 set(CAIRN_GENERATED_DIR "${PROJECT_BINARY_DIR}/generated")
 
 function(cairn_library NAME)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;DEPS;PRIVATE_DEPS")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "PART_OF" "SOURCES;DEPS;PRIVATE_DEPS")
   cairn_refuse_unknown(cairn_library)
-  if(arg_SOURCES)
+  if(arg_PART_OF)
+    list(TRANSFORM arg_SOURCES PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
+    set(arg_PARTS cairn::${NAME})
+    foreach(kind IN ITEMS PARTS SOURCES DEPS PRIVATE_DEPS)
+      set_property(GLOBAL APPEND PROPERTY CAIRN_${arg_PART_OF}_${kind} ${arg_${kind}})
+    endforeach()
+    add_library(cairn_${NAME} INTERFACE)
+    target_link_libraries(cairn_${NAME} INTERFACE cairn::${arg_PART_OF})
+  elseif(arg_SOURCES)
     cairn_batch(${NAME} ${arg_SOURCES})
     add_library(cairn_${NAME} STATIC ${SOURCES})
     target_include_directories(cairn_${NAME} PUBLIC "${PROJECT_SOURCE_DIR}" "${CAIRN_GENERATED_DIR}")
@@ -32,6 +42,14 @@ function(cairn_library NAME)
     target_link_libraries(cairn_${NAME} INTERFACE ${arg_DEPS})
   endif()
   add_library(cairn::${NAME} ALIAS cairn_${NAME})
+endfunction()
+
+function(cairn_join_parts NAME)
+  foreach(kind IN ITEMS PARTS SOURCES DEPS PRIVATE_DEPS)
+    get_property(${kind} GLOBAL PROPERTY CAIRN_${NAME}_${kind})
+  endforeach()
+  list(REMOVE_ITEM DEPS ${PARTS})
+  cairn_library(${NAME} SOURCES ${SOURCES} DEPS ${DEPS} PRIVATE_DEPS ${PRIVATE_DEPS})
 endfunction()
 
 function(cairn_executable NAME)

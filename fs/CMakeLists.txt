@@ -1,6 +1,7 @@
 add_subdirectory(client)
 add_subdirectory(fuse)
 add_subdirectory(mount)
+cairn_join_parts(fuse_mount)
 add_subdirectory(mirror)
 add_subdirectory(admin)
 add_subdirectory(dashboard)

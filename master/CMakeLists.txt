@@ -19,6 +19,9 @@ add_subdirectory(rates)
 add_subdirectory(changes)
 add_subdirectory(service)
 add_subdirectory(restore)
+cairn_join_parts(master_rules)
+cairn_join_parts(master_base)
+cairn_join_parts(master_leader)
 
 cairn_executable(cairn-master
   SOURCES

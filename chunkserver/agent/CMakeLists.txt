@@ -1,5 +1,5 @@
 # The connection to the masters.
-cairn_library(chunk_agent
+cairn_library(chunk_agent PART_OF chunk_services
   SOURCES
     disk_facts.cc
     disks_below.cc

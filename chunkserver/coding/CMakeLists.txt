@@ -1,5 +1,5 @@
 # Coded chunks: reading them, and making parts and copies.
-cairn_library(chunk_coding
+cairn_library(chunk_coding PART_OF chunk_services
   SOURCES
     blocks.cc
     coded_reads.cc

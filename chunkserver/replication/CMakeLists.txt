@@ -1,10 +1,10 @@
 # Pure: which writes a replica accepts.
-cairn_library(chunk_version_rule
+cairn_library(chunk_version_rule PART_OF chunk_services
   SOURCES
     version_rule.cc
   DEPS cairn::messages)
 # Access checks, the chain of writes, and copies of whole chunks.
-cairn_library(chunk_replication
+cairn_library(chunk_replication PART_OF chunk_services
   SOURCES
     chunk_access.cc
     chunk_copier.cc

@@ -1,2 +1,2 @@
 # Sums and rates of calls, for mounts, servers and commands. Pure.
-cairn_library(activity SOURCES load.cc DEPS cairn::messages)
+cairn_library(activity PART_OF rules SOURCES load.cc DEPS cairn::messages)

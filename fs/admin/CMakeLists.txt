@@ -93,12 +93,13 @@ cairn_library(admin
 cairn_cold_library(admin)
 
 # These sort all names of a tree, so they need optimization. tree_listings is a part of admin: each calls the other.
-cairn_library(trash_removals SOURCES trees/trash_removals.cc DEPS cairn::messages)
-cairn_library(tree_listings SOURCES trees/snapshot_diff.cc trees/trash_selection.cc
+cairn_library(trash_removals PART_OF admin_loops SOURCES trees/trash_removals.cc DEPS cairn::messages)
+cairn_library(tree_listings PART_OF admin_loops SOURCES trees/snapshot_diff.cc trees/trash_selection.cc
   DEPS cairn::admin cairn::trash_removals cairn::proto cairn::runtime)
 
 # `cairn watch` handles many changes per second, so it needs optimization.
-cairn_library(change_watch SOURCES changes/change_watch.cc changes/file_names.cc DEPS cairn::admin cairn::runtime)
+cairn_library(change_watch PART_OF admin_loops SOURCES changes/change_watch.cc changes/file_names.cc DEPS cairn::admin cairn::runtime)
+cairn_join_parts(admin_loops)
 
 # The commands of the mirror, with their pipes and processes.
 cairn_library(mirror_commands

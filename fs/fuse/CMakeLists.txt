@@ -1,5 +1,5 @@
 # The conversation with the kernel. No other library uses libfuse.
-cairn_library(fuse
+cairn_library(fuse PART_OF fuse_mount
   SOURCES
     activity/mount_activity.cc
     activity/programs.cc

@@ -1,5 +1,5 @@
 # The life of a mount's process: start, watchdog, replacement and end.
-cairn_library(mount
+cairn_library(mount PART_OF fuse_mount
   SOURCES
     cache_folder.cc
     guardian.cc

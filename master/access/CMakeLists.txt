@@ -1,5 +1,5 @@
 # Restricts clients to their exports (`cairn export`).
-cairn_library(master_access
+cairn_library(master_access PART_OF master_leader
   SOURCES
     client_access.cc
     client_rights.cc

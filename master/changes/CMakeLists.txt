@@ -1,5 +1,5 @@
 # Answers the readers of lists of changes.
-cairn_library(master_changes
+cairn_library(master_changes PART_OF master_leader
   SOURCES
     change_page.cc
     change_readers.cc

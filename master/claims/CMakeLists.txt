@@ -1,5 +1,5 @@
 # How the leader enforces and lists the claims of directories.
-cairn_library(master_claims
+cairn_library(master_claims PART_OF master_leader
   SOURCES
     claim_guard.cc
     claim_list.cc

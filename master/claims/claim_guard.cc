@@ -10,7 +10,7 @@
 namespace cairn {
 namespace {
 
-constexpr size_t kInodesAtOnce = 1000;  // on the loop, if the records are in memory
+constexpr size_t kClaimedInodesAtOnce = 1000;  // on the loop, if the records are in memory
 
 // A commit only completes a write that had a lease. Settings, snapshots and goals do not change the tree's content.
 std::vector<InodeId> changed_inodes(const MetaOp& op) {
@@ -75,7 +75,7 @@ bool ClaimGuard::allows_now(SessionId session, InodeId inode) const {
 Task<Result<std::set<InodeId>>> ClaimGuard::keep_within(std::vector<InodeId> inodes, InodeId top) {
   std::set<InodeId> all;
   for (auto begin = inodes.begin(); begin != inodes.end();) {
-    const auto end = begin + std::min<ptrdiff_t>(kInodesAtOnce, inodes.end() - begin);
+    const auto end = begin + std::min<ptrdiff_t>(kClaimedInodesAtOnce, inodes.end() - begin);
     auto ask = [page = std::vector(begin, end), top](Machine& machine, ReadMode mode) {
       return machine.read(mode, [&](const RecordReader& records) -> Result<std::vector<InodeId>> {
         std::vector<InodeId> within = page;

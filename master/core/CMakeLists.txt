@@ -1,8 +1,8 @@
-# Encodes the log's commands. Separate because `cairn fsck` creates some, too.
-cairn_library(master_commands SOURCES command_codec.cc DEPS cairn::master_namespace cairn::proto cairn::base)
+# Encodes the log's commands. `cairn fsck` creates some, too.
+cairn_library(master_commands PART_OF master_base SOURCES command_codec.cc DEPS cairn::master_namespace cairn::proto cairn::base)
 
 # The base of all services: proposing commands, reading the state, and dumps of it.
-cairn_library(master_core
+cairn_library(master_core PART_OF master_base
   SOURCES
     core.cc
     dump_maker.cc

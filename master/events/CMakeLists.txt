@@ -1,5 +1,5 @@
 # The last events of the cluster, for `cairn events` and the dashboard.
-cairn_library(master_events
+cairn_library(master_events PART_OF master_leader
   SOURCES
     action_texts.cc
     event_list.cc

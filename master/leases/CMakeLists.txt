@@ -1,5 +1,5 @@
 # The leases and open files that the leader knows apart from the log. Pure.
-cairn_library(master_leases
+cairn_library(master_leases PART_OF master_rules
   SOURCES
     deferred_recalls.cc
     directory_offers.cc

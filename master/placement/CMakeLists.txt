@@ -1,5 +1,5 @@
 # Pure code that chooses chunkservers, and plans repairs and rebalancing.
-cairn_library(master_placement
+cairn_library(master_placement PART_OF master_rules
   SOURCES
     balance_plan.cc
     choose.cc

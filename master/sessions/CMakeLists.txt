@@ -1,5 +1,5 @@
 # Sessions of clients, recalls of their leases, and requests that wait for locks.
-cairn_library(master_sessions
+cairn_library(master_sessions PART_OF master_leader
   SOURCES
     footprints.cc
     lapses.cc

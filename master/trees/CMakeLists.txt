@@ -1,5 +1,5 @@
 # What the leader does for trash, snapshots and quotas.
-cairn_library(master_trees
+cairn_library(master_trees PART_OF master_leader
   SOURCES
     clone_filler.cc
     clone_limits.cc
