@@ -154,18 +154,23 @@ TEST_F(FullCluster, AReservationCanTakeTheShareOfItsMount) {
 
 class Reservation : public FullCluster {
  protected:
-  // Writes `before` bytes, and then reserves as much behind them.
-  void write_and_reserve(uint64_t before) {
+  void SetUp() override {
     ASSERT_TRUE(cluster_.start());
     file_ = cluster_.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "file"); })->value();
+  }
+  ErrorCode reserve(uint64_t offset, uint64_t bytes) {
+    const auto call = [&](FS& fs) {
+      return fs.change_range(file_.handle, FS::RangeChange::kAllocate, offset, bytes, true, {});
+    };
+    return code_of(cluster_.run<Result<void>>(0, call));
+  }
+  // Writes `before` bytes, and then reserves as much behind them.
+  void write_and_reserve(uint64_t before) {
     for (uint64_t at = 0; at < before; at += kPiece) {
       const auto write = [&](FS& fs) { return fs.write(file_.handle, at, Buffer::copy_of(content_at(at, kPiece))); };
       ASSERT_EQ(code_of(cluster_.run<Result<void>>(0, write)), ErrorCode{});
     }
-    const auto reserve = [&](FS& fs) {
-      return fs.change_range(file_.handle, FS::RangeChange::kAllocate, before, before, true, {});
-    };
-    ASSERT_EQ(code_of(cluster_.run<Result<void>>(0, reserve)), ErrorCode{});
+    ASSERT_EQ(reserve(before, before), ErrorCode{});
     ASSERT_EQ(write_synced(0, 0), ErrorCode{});
   }
   ErrorCode write_synced(uint64_t offset, size_t bytes) {
@@ -184,6 +189,15 @@ class Reservation : public FullCluster {
 };
 
 TEST_F(Reservation, EarlierDataDoesNotUseItUp) {
+  ASSERT_NO_FATAL_FAILURE(write_and_reserve(2 * kMiB));
+  EXPECT_EQ(cluster_.master_server()->machine().counters().reserved_bytes, 2 * kMiB);
+}
+
+TEST_F(Reservation, ARefusedOrTruncatedOneDoesNotCoverLaterData) {
+  ASSERT_EQ(reserve(0, uint64_t{1} << 42), ErrorCode::kNoSpace);
+  ASSERT_EQ(reserve(0, 8 * kMiB), ErrorCode{});
+  const auto truncate = [&](FS& fs) { return fs.set_attributes(file_.inode, {.size = 0}); };
+  ASSERT_TRUE(*cluster_.run<Result<AttributesView>>(0, truncate));
   ASSERT_NO_FATAL_FAILURE(write_and_reserve(2 * kMiB));
   EXPECT_EQ(cluster_.master_server()->machine().counters().reserved_bytes, 2 * kMiB);
 }

@@ -41,8 +41,8 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
   FileWriter& writer = client.files.writer(inode);
   Result<SpaceShares::Taken> space = SpaceShares::Taken();
   const uint64_t missing = missing_bytes(client.view.seen(inode.attributes), offset, length);
-  if (change != FileSystem::RangeChange::kPunch && missing > 0)
-    space = co_await writer.space().take_for_reservation(offset, length, missing);
+  const bool reserves = change != FileSystem::RangeChange::kPunch && missing > 0;
+  if (reserves) space = co_await writer.space().take_for_reservation(offset, length, missing);
   if (!space) co_return space.error();
   const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
   if (!admitted) co_return admitted.error();
@@ -69,7 +69,7 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
   }
   if (done && remaining > 0 && change != FileSystem::RangeChange::kPunch)
     done = co_await client.charges.change_content(inode, end, allowed, allocate);
-  writer.space().keep_until_committed(std::move(*space));
+  writer.space().keep_until_committed(std::move(*space), reserves && done ? offset + length : 0);
   if (!unseen) co_return unseen;
   if (offset + length > client.view.seen(inode.attributes).size) co_await client.charges.report_reservation(inode);
   co_return done ? Result<void>() : done.error();

@@ -521,6 +521,7 @@ void FileWriter::truncation_failed() {
 void FileWriter::truncated(const Attributes& attributes) {
   kept_.drop(attributes.size, UINT64_MAX);
   sqlite_log_.resized(attributes.size);
+  space_.truncated(attributes.size);
   changes_.truncated(attributes);
   if (chunks_.has_unused()) tasks_.spawn(committer_.clean_up());
 }

@@ -55,11 +55,11 @@ Task<Result<WriteSpace::Taken>> WriteSpace::take(uint64_t offset, uint64_t size,
 
 Task<Result<WriteSpace::Taken>> WriteSpace::take_for_reservation(uint64_t offset, uint64_t length, uint64_t bytes) {
   // The masters assume that the data of a commit fills its reservations (count_reserved()).
-  if (std::exchange(unreserved_bytes_, 0) > kUnreservedBytesMax && pending_.uncommitted()) {
+  if (unreserved_bytes_ > kUnreservedBytesMax && pending_.uncommitted()) {
     const Result<void> committed = co_await committer_.sync(Committer::Kind::kAll);
     if (!committed) co_return committed.error();
   }
-  reserved_end_ = std::max(reserved_end_, offset + length);
+  unreserved_bytes_ = 0;
   SpaceNeed need = need_of_write(offset, length);
   need.bytes = bytes;
   need.reserves = true;
@@ -96,7 +96,8 @@ Task<Result<WriteSpace::Taken>> WriteSpace::wait_for(SpaceNeed need, RequestId r
   co_return ready.error();
 }
 
-void WriteSpace::keep_until_committed(Taken space) {
+void WriteSpace::keep_until_committed(Taken space, uint64_t end) {
+  reserved_end_ = std::max(reserved_end_, end);
   reserved_.add(std::move(space));
   follow();
 }

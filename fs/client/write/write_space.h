@@ -5,6 +5,7 @@
 // Event-loop thread only.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
@@ -33,8 +34,9 @@ class WriteSpace {
   Task<Result<Taken>> take(uint64_t offset, uint64_t size, RequestId request);
   // Likewise for a reservation of this range, of which `bytes` may be new.
   Task<Result<Taken>> take_for_reservation(uint64_t offset, uint64_t length, uint64_t bytes);
-  // Keeps this space until the masters count the file's reservations.
-  void keep_until_committed(Taken space);
+  // Keeps this space until the masters count the file's reservations. `end`: of the new one; 0 if there is none.
+  void keep_until_committed(Taken space, uint64_t end);
+  void truncated(uint64_t size) { reserved_end_ = std::min(reserved_end_, size); }
   // Call it after each change of `pending`.
   void follow();
 
