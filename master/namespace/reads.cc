@@ -327,6 +327,14 @@ uint64_t Machine::promised_inodes() const {
   return impl_->tables.promised_inodes;
 }
 
+SessionId Machine::session_with_number(InodeId unused) const {
+  std::shared_lock lock(impl_->memory_lock);
+  for (const auto& [id, session] : impl_->tables.sessions) {
+    if (!session.ended && session.numbers.has(unused)) return id;
+  }
+  return {};
+}
+
 std::vector<SessionId> Machine::ended_sessions() const {
   std::shared_lock lock(impl_->memory_lock);
   return {impl_->tables.ended.begin(), impl_->tables.ended.end()};

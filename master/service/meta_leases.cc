@@ -165,9 +165,26 @@ Task<Result<bool>> MetaLeases::recover(InodeId inode, TimePoint deadline) {
   }
 }
 
+// Only a file handle can name such an inode, because all names that lead to it are recalled first.
+// Each round reveals the creator's new directories, which may have further entries.
+Task<Result<void>> MetaLeases::wait_for_creator(SessionId session, InodeId inode, TimePoint deadline) {
+  const SessionId creator = core_.machine().session_with_number(inode);
+  if (!creator || creator == session) co_return Result<void>();
+  const Result<void> said = co_await sessions_.wait_said(creator, deadline);
+  if (!said) co_return said;
+  while (core_.machine().session_with_number(inode)) {
+    std::vector<Recalls::Holding> held{{.session = creator, .inodes = leases_.exclusive_inodes_of(creator)}};
+    if (held.front().inodes.empty()) break;
+    if (core_.world().clock().now() >= deadline)
+      co_return Error(ErrorCode::kOverload, "inode " + to_string(inode) + " is being created");
+    co_await recalls_.wait_written_back(std::move(held), deadline);
+  }
+  co_return Result<void>();
+}
+
 Task<Result<MetaLeases::Seen>> MetaLeases::written_attributes(SessionId session, InodeId inode, TimePoint deadline,
                                                               bool needs_end) {
-  bool recovered = false;
+  bool recovered = false, asked_creator = false;
   for (;;) {
     // Not after the recall: the writer would have its lease back by then, and the reader would get none.
     const Result<void> leads = co_await core_.log().read_barrier();
@@ -180,6 +197,12 @@ Task<Result<MetaLeases::Seen>> MetaLeases::written_attributes(SessionId session,
     if (!written) co_return written.error();
     LeaseTable::Mark mark = leases_.mark();
     Result<Attributes> attributes = co_await applied_attributes(inode);
+    if (!attributes && !std::exchange(asked_creator, true)) {
+      written = co_await wait_for_creator(session, inode, deadline);
+      if (!written) co_return written.error();
+      attributes = co_await applied_attributes(inode);
+      if (attributes) continue;  // the creator may hold it exclusively
+    }
     if (!attributes) co_return attributes.error();
     if (all_known && is_behind(*attributes) && !recovered) {
       Result<bool> done = co_await recover(inode, deadline);

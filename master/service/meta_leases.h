@@ -59,6 +59,8 @@ class MetaLeases {
 
  private:
   Task<Result<Attributes>> applied_attributes(InodeId inode);  // call it after a read barrier
+  // If another session may have created the inode without asking, makes it report its changes.
+  Task<Result<void>> wait_for_creator(SessionId session, InodeId inode, TimePoint deadline);
   Task<Result<void>> recover_left_end(InodeId inode);
   // Like wait_recovered(), for a reader. False if this is not possible now: all chunkservers that have the data may be
   // down.

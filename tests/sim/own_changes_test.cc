@@ -221,6 +221,21 @@ TEST(OwnChanges, ANewSymlinkIsReadWithoutTheMasters) {
   EXPECT_EQ(**took, Duration::zero());
 }
 
+// An NFS client can take a file handle from one mount to another.
+TEST(OwnChanges, AnotherMountFindsANewFileByItsNumber) {
+  SimCluster cluster(5, {.mounts = 2, .client = {.names_local = true}});
+  ASSERT_TRUE(cluster.start());
+  cluster.simulator().run_for(1s);
+  const auto make_directory = [](FS& fs) { return fs.make_directory(kRootInode, "d", 0755, {}); };
+  const InodeId top = cluster.run<Result<Entry>>(0, make_directory)->value().attributes.inode;
+  const auto make_below = [top](FS& fs) { return fs.make_directory(top, "new", 0755, {}); };
+  const InodeId made = cluster.run<Result<Entry>>(0, make_below)->value().attributes.inode;
+  ASSERT_FALSE(cluster.machine().get_attributes(made, ReadMode::kMayBlock)) << "it must be only in the journal";
+  EXPECT_TRUE(*cluster.run<Result<AttributesView>>(1, [made](FS& fs) { return fs.get_attributes(made); }));
+  const InodeId unused{made.value + 1};
+  EXPECT_FALSE(*cluster.run<Result<AttributesView>>(1, [unused](FS& fs) { return fs.get_attributes(unused); }));
+}
+
 // The first request for inode numbers was in transit when the masters ended the session.
 TEST(OwnChanges, GoOnInANewSession) {
   SimClusterOptions options;
