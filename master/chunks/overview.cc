@@ -323,7 +323,10 @@ Overview::Space Overview::compute_space(Goal goal, uint8_t min_copies) const {
   const uint8_t least = room_.least_copies(min_copies);
   const ClusterView view = room_.servers.view();
   const std::vector<const ServerView*> takers = can_write(view, short_chunk(least)).takers;
-  const auto has_label = [label](const ServerView* server) { return server->has_label(label); };
+  // If the servers with the label are full, new data goes to the others.
+  const auto has_label = [label](const ServerView* server) {
+    return server->has_label(label) && (label == 0 || server->free_bytes >= kFullBelowBytes);
+  };
   const bool by_label = std::ranges::count_if(takers, has_label) >= goal.servers_needed();
   std::vector<const ServerView*> servers;
   std::vector<PlacedRoom> total, room;

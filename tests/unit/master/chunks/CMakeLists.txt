@@ -28,6 +28,7 @@ cairn_test(master_chunks_test
     compare/unreadable_test.cc
     servers/server_care_test.cc
     space/shared_filesystems_test.cc
+    space/labeled_space_test.cc
     space/writable_test.cc
     survival/survival_watch_test.cc
     times_test.cc

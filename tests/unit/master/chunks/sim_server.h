@@ -58,6 +58,7 @@ class SimServer {
 
   std::map<ChunkId, ReplicaStatus> chunks;
   SpaceReport space;
+  std::vector<std::string> labels;
   bool hangs = false;                  // takes orders and never answers them
   std::optional<ErrorCode> refuses{};  // refuses all orders
   Duration stat_delay{};               // before it looks which chunks it has
@@ -111,6 +112,7 @@ class SimServer {
                                         .boot_id = program->host() + self.boot,
                                         .space = self.space,
                                         .proof = program->proof};
+          request.labels = self.labels;
           auto known = co_await typed_call(program->client, std::move(request), soon);
           registered = known.has_value();
         }
