@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <map>
+#include <ranges>
 #include <utility>
 
 #include "master/chunks/servers/chunk_owner.h"
@@ -23,6 +24,7 @@ struct Servers {
   ClusterView after;                  // alive: only those that certainly do so after the stop
   std::vector<ServerId> stopping;     // without those that are down already
   std::vector<ServerId> unconfirmed;  // their heartbeats are recent, but they have not answered as a sound server does
+  std::vector<ServerId> just_compared;  // no heartbeat shows yet that the stopping ones have run since
 };
 
 // What each server has answered since the question was asked.
@@ -77,7 +79,13 @@ Servers servers_without(const ServerTable& table, const std::vector<ServerId>& a
     before[i].health = ServerHealth::kAlive;
     before[i].accepts_chunks = !server.draining;
   }
-  return {ClusterView(std::move(before)), ClusterView(std::move(after)), std::move(stopping), std::move(unconfirmed)};
+  std::vector<ServerId> just_compared;
+  for (const ServerId id : table.ids()) {
+    const auto is_behind = [&](ServerId other) { return table.find(other)->beat <= table.find(id)->compared; };
+    if (std::ranges::any_of(stopping, is_behind)) just_compared.push_back(id);
+  }
+  return {ClusterView(std::move(before)), ClusterView(std::move(after)), std::move(stopping), std::move(unconfirmed),
+          std::move(just_compared)};
 }
 
 uint32_t takers_in(const ClusterView& view, const ChooseRequest& need = new_data(1)) {
@@ -93,6 +101,18 @@ std::vector<ServerId> may_be_dropped(const ChunkRecord& chunk, const auto& is_up
       dropped.push_back(replica.server);
   }
   return dropped;
+}
+
+// The opposite of check_decides_alone(): the chunk could not be recovered, so it would take no more writes.
+bool is_left_to_restarted(const Machine& machine, const ChunkRecord& chunk, const Servers& servers) {
+  if (chunk.state != ChunkState::kOpen) return false;
+  auto left = chunk.replicas | std::views::filter([&](const ReplicaRecord& replica) {
+                return replica.state == ReplicaState::kCurrent && servers.after.is_alive(replica.server);
+              });
+  if (std::ranges::distance(left) != 1) return false;
+  const ReplicaRecord& last = left.front();
+  const Result<ServerRecord> record = machine.server(last.server);
+  return !record || !replica_verified(chunk, last, *record) || contains(servers.just_compared, last.server);
 }
 
 // A chunk counts for the first of its servers that is `asked` about. That choice must not depend on which are up,
@@ -128,7 +148,7 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
                              (chunk.is_coded() && after.is_readable() && !now.is_writable(takers_in(servers.before)));
   // A complete chunk may lose all its spare parts: on three machines, each has two.
   const bool loses_last_spare = chunk.is_coded() && now.is_under_goal() && after.survivable_losses() == 0;
-  if (suits_writers && !loses_last_spare) return;
+  if (suits_writers && !loses_last_spare && !is_left_to_restarted(machine, chunk, servers)) return;
   (after.is_readable() ? reply.unwritable : reply.unreadable) += count;
   if (has_left_its_owner(machine, entry)) {
     reply.unnamed += count;

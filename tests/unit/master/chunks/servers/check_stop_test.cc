@@ -66,6 +66,21 @@ TEST_F(CheckStopTest, OneOfThreeCopiesMayGoAndNoneAfterIt) {
   EXPECT_EQ(check({file.servers[0]}).chunks, 0u) << "it is already down";
 }
 
+// Found by simulation seed 7511707 with --survival --operator.
+TEST_F(CheckStopTest, AnOpenChunkMustNotBeLeftToARebootedServer) {
+  const SimServers::File file = servers_.write("f", false, 2);
+  EXPECT_EQ(check({file.servers[0]}).unwritable, 0u);
+  testing::SimServer& other = servers_[file.servers[1]];
+  other.kill();
+  other.boot = "second";
+  other.start(servers_.master);
+  servers_.run_for(3s);
+  const CheckStopReply reply = check({file.servers[0]});
+  EXPECT_EQ(reply.unwritable, 1u);
+  EXPECT_EQ(reply.unreadable, 0u);
+  EXPECT_EQ(check({file.servers[1]}).unwritable, 0u);
+}
+
 TEST_F(CheckStopTest, AFileThatNoLongerHasTheChunkIsNotNamed) {
   const SimServers::File file = servers_.write("f", true, 1);
   const InodeId copy = servers_.client.make("copy");
