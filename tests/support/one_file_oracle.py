@@ -2,7 +2,8 @@
 
 A call must see the result of the last change that had returned when it began, or of a change that was under way. This
 holds for each cell, the size, the mode, the modification time and the link count. The oracle accepts the known gaps of
-docs/limits.md, each only in the situation that the manual describes, and counts them.
+docs/limits.md, each only in the situation that the manual describes, and counts them. They have the names of
+tests/sim/gaps.cc.
 """
 
 import collections
@@ -16,6 +17,30 @@ from support.one_file_worker import COUNTER, INITIAL, LOG, MODE, TIME_MAX, TORN,
 CLEARS_TAILS = tuple(map(int, os.uname().release.split(".")[:2])) >= (7, 3)
 LATE = 0.2  # seconds after which a program counts as one that gets no processor time
 CREATION = Call(0, -1, "write", "create", -math.inf, -math.inf, values=(COUNTER,) + (INITIAL,) * (LOG - 1), size=LOG, mode=MODE)
+
+# The ceilings: percent of the rounds that may need each excuse.
+ROUNDS_PERCENT_MAX = {
+    "size-after-chmod": 25,
+    "zeros-after-chmod": 25,
+    "zeros-in-truncation": 60,
+    "read-ends-early": 25,
+    "zeros-in-tail": 25,
+    "seek-after-truncation": 60,
+    "stat-in-truncation": 25,
+    "delayed-call": 60,
+    "stores-after-munmap": 25,
+    "truncation-refused": 25,
+}
+FALSE_ALARMS_MAX = 1e-6
+
+
+def over_ceiling(rounds_by_gap, rounds):
+    """The gaps that more rounds have needed than their ceiling and chance explain (Chernoff's bound)."""
+    def is_over(share, limit):
+        divergence = sum(seen * math.log(seen / expected) for seen, expected in ((share, limit), (1 - share, 1 - limit)) if seen)
+        return share > limit and rounds * divergence > -math.log(FALSE_ALARMS_MAX)
+
+    return [gap for gap, count in rounds_by_gap.items() if is_over(count / rounds, ROUNDS_PERCENT_MAX[gap] / 100)]
 
 
 class Wrong(Exception):
@@ -48,7 +73,6 @@ class Oracle:
         self.places = {}  # by append: its first cell, if a read has seen it
         self.changes = collections.defaultdict(dict)  # by cell: {change: value}
         self.floors = {}  # by call: the file had at least this size during all of it
-        self.optional = set()  # stores that may be discarded
 
     def of(self, *kinds):
         return [call for kind in kinds for call in self.kinds[kind]]
@@ -57,7 +81,6 @@ class Oracle:
         """Raises Wrong."""
         self.check_locks()
         self.find_appends()
-        self.optional = {store for store in self.kinds["store"] if self.may_be_discarded(store)}
         for change in (CREATION, *self.of("write", "store"), *self.places):
             for cell, value in enumerate(change.values, self.places.get(change, change.first)):
                 self.changes[cell][change] = value
@@ -195,7 +218,7 @@ class Oracle:
         changes = self.changes[cell]
         cuts = [cut for cut in self.kinds["truncate"] if cut.size <= cell]
         extensions = [call for call in self.growth if call.kind != "append" and self.floors.get(call, math.inf) <= cell < call.size]
-        optional = [change for change in changes if change in self.optional or change in unseen]
+        optional = [change for change in changes if change in unseen]
         values = set()
         for change in current([change for change in changes if change not in optional] + cuts, read, optional + extensions):
             if change in changes:
@@ -249,51 +272,55 @@ class Oracle:
                    for change in (*self.of("write", "append", "allocate", "truncate", "refused"), *write_backs))
 
     def gap_of_cell(self, read, cell, value):
-        unseen = [store for store in self.changes[cell] if store.kind == "store" and self.may_be_unseen(store, read)]
-        if unseen and value in self.possible_values(read, cell, unseen):
-            return "old bytes after a munmap during another mount's change"
+        stores = [store for store in self.changes[cell] if store.kind == "store"]
+        discarded = [store for store in stores if self.may_be_discarded(store)]
+        if discarded and value in self.possible_values(read, cell, discarded):
+            return "delayed-call"
+        unseen = [store for store in stores if self.may_be_unseen(store, read)]
+        if unseen and value in self.possible_values(read, cell, unseen + discarded):
+            return "stores-after-munmap"
         return self.gap_of_zeros(read, cell) if value in (0, TORN) else None
 
     def gap_of_small_size(self, call):
         if call.kind == "read" and any(overlap(call, other) for other in self.on_mount(call, "link", "chmod", "utime")):
-            return "a read ends at the old size beside a change of attributes"
+            return "read-ends-early"
         # The append leaves an old size in the kernel, which then ignores all sizes until the truncation ends.
         cuts = [cut for cut in self.on_mount(call, "truncate") if call.kind == "read" and overlap(call, cut)]
         if any(overlap(cut, append) for cut in cuts for append in self.on_mount(call, "append")):
-            return "a read ends at the old size during a truncation that follows an append"
+            return "read-ends-early"
         if call.kind == "load" and self.elsewhere(call, "chmod") and self.call_before(call).kind == "stat":
-            return "SIGBUS after another mount's chmod"
+            return "size-after-chmod"
         if call.kind == "load" and self.may_be_delayed(call, "link", "chmod", "utime"):
-            return "SIGBUS after a delayed call"
+            return "delayed-call"
         if call.kind == "stat" and CLEARS_TAILS and any(overlap(call, cut) for cut in self.on_mount(call, "truncate", "refused", "allocate")):
-            return "stat uses the cached size during a truncation or an allocation"
+            return "stat-in-truncation"
         return None
 
     def gap_of_large_size(self, call):
         if call.kind == "seek" and self.may_know_old_end(call, call.size):
-            return "lseek uses the size from before another mount's truncation"
+            return "seek-after-truncation"
         return None
 
     def gap_of_zeros(self, read, cell):
         if self.floors[read] <= cell and self.may_know_old_end(read, cell + 1):
-            return "zeros where another mount has just truncated"
+            return "zeros-in-truncation"
         if any(cut.size <= cell and overlap(cut, read) for cut in self.on_mount(read, "truncate")):
-            return "zeros where this mount is truncating"
+            return "zeros-in-truncation"
         if self.elsewhere(read, "chmod") and self.may_be_cleared(read, cell):
-            return "zeros in the newest bytes after another mount's chmod"
+            return "zeros-after-chmod"
         if cell >= LOG and self.may_be_delayed(read, "link"):
-            return "zeros after a delayed link"
+            return "delayed-call"
         for extension in self.on_mount(read, "append", "allocate") if CLEARS_TAILS and cell >= LOG else ():
             if self.still_cached(extension, read) and any(overlap(extension, other) for other in self.on_mount(read, "read", "load", "stat", "open")):
-                return "zeros after an extension beside a read"
+                return "zeros-in-tail"
         return None
 
     def gap_of_refusal(self, call):
         dirty = {store.mount for store in self.kinds["store"] if store.begin < call.end and store.synced > call.begin}
         if call.how == "EBUSY" and call.mount in dirty and len(dirty) > 1:
-            return "EBUSY from a truncation beside unwritten stores"
+            return "truncation-refused"
         if call.how == "SIGBUS" and call.first >= LOG and self.may_be_delayed(call, "link", "chmod", "utime"):
-            return "SIGBUS after a delayed call"
+            return "delayed-call"
         return None
 
     def may_be_discarded(self, store):

@@ -28,7 +28,7 @@ from local_cluster import PATIENCE, main, wait_ended, wait_for
 from support import one_file_worker
 from support.coherence_worker import FILES, MAPPED, PAGE, RECORD, WORD, Worker
 from support.linearizability import first_wrong, without_unseen, wrong_log
-from support.one_file_oracle import Oracle, Wrong
+from support.one_file_oracle import Oracle, Wrong, over_ceiling
 from support.one_file_worker import SIZE_MAX, OneFileWorker, Round
 
 SEED = None
@@ -266,15 +266,17 @@ def round_on_one_file(plan, mounts):
 def all_calls_meet_on_one_file(cluster):
     cluster.up()
     mounts = [mount_for_work(cluster, f"m{i}", options) for i, options in enumerate(["", "", "kernel=6.1"])]
-    calls, gaps = collections.Counter(), collections.Counter()
+    calls, gaps, rounds_by_gap = collections.Counter(), collections.Counter(), collections.Counter()
     until = time.monotonic() + (SECONDS or 0)
     for rounds, seed in enumerate(itertools.count(first_seed()), 1):
         oracle = round_on_one_file(Round.draw(seed, len(mounts)), mounts)
         calls.update(call.kind for call in oracle.calls)
         gaps.update(oracle.gaps)
+        rounds_by_gap.update(oracle.gaps.keys())
         if rounds >= 4 and time.monotonic() >= until:
             break
-    print(f"        {rounds} rounds; calls: {dict(sorted(calls.items()))}\n        known gaps: {dict(gaps)}", flush=True)
+    print(f"        {rounds} rounds; calls: {dict(sorted(calls.items()))}\n        excused: {dict(gaps)}, in rounds: {dict(rounds_by_gap)}", flush=True)
+    assert not (excess := over_ceiling(rounds_by_gap, rounds)), f"too many rounds need the excuses {excess}"
     log = cluster.log_text()
     assert not any(f"session_{event}" in log for event in ("fenced", "lapsed", "ended")), "a mount has not answered in time"
 

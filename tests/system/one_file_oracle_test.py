@@ -3,7 +3,7 @@
 import dataclasses
 import unittest
 
-from support.one_file_oracle import Oracle, Wrong
+from support.one_file_oracle import Oracle, Wrong, over_ceiling
 from support.one_file_worker import COUNTER, INITIAL, LOG, MODE, TIME_MAX, TORN, Call
 
 
@@ -91,8 +91,15 @@ class OneFile(unittest.TestCase):
         def history(chmod_seconds):
             return [call(0, "append", 1, 2, values=(7,)), call(0, "store", 3, 4, first=LOG, values=(8,), synced=7), call(0, "chmod", 5, 5 + chmod_seconds)]
 
-        self.check(history(1), call(1, "read", 8, 9, first=LOG, values=(7,)), {"values": (0,)})
+        self.check(history(1), call(1, "read", 8, 9, first=LOG, values=(8,)), {"values": (0,)})
+        oracle = Oracle([*history(1), call(1, "read", 8, 9, first=LOG, values=(7,))])
+        oracle.check()
+        self.assertEqual({"delayed-call": 1}, oracle.gaps)
         self.check(history(0.1), call(1, "read", 8, 9, first=LOG, values=(8,)), {"values": (7,)})
+
+    def test_only_an_excess_that_chance_does_not_explain_breaks_a_ceiling(self):
+        self.assertEqual([], over_ceiling({"truncation-refused": 2}, 4))
+        self.assertEqual(["truncation-refused"], over_ceiling({"truncation-refused": 200}, 400))
 
 
 if __name__ == "__main__":
