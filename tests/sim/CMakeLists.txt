@@ -17,6 +17,7 @@ cairn_library(random_workload
     faults/table_damage.cc
     file_model.cc
     footprint_check.cc
+    gaps.cc
     hidden_names.cc
     kernel_choices.cc
     kernel_content.cc
@@ -26,6 +27,8 @@ cairn_library(random_workload
     kernel_names.cc
     kernel_ops.cc
     kernel_outages.cc
+    kernel_overlaps.cc
+    kernel_reads.cc
     kernel_run.cc
     kernel_stores.cc
     lock_history.cc
@@ -159,7 +162,7 @@ cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 21 LONG 129 A
 cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 6 LONG 94 ARGS --trees)
 # Exports, claims and quotas change while mounts write.
 cairn_seeds_test(sim_rules_seeds PROGRAM cairn_sim SEED 1 COUNT 120 LONG 300 ARGS --trees --rules --masters 1)
-cairn_seeds_test(sim_rules_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 100 VARIANT ARGS --trees --rules --masters 3)
+cairn_seeds_test(sim_rules_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 100 VARIANT ARGS --trees --rules --masters 3 --strict)
 # Lists of changes: a reader follows the tree; and the whole list is compared with the tree after all kinds of faults.
 cairn_seeds_test(sim_changes_trees_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 VARIANT ARGS --trees --changes)
 cairn_seeds_test(sim_changes_seeds PROGRAM cairn_sim SEED 1 COUNT 6 LONG 64 ARGS --names --changes)
@@ -194,11 +197,13 @@ cairn_seeds_test(sim_too_new_replica_seed PROGRAM cairn_sim SEED 252 COUNT 1 ARG
 cairn_seeds_test(sim_copy_during_backup_seed PROGRAM cairn_sim SEED 229 COUNT 1 ARGS --recovery)
 # The dump has a snapshot that is being deleted. One of its chunks then grows, and is coded again.
 cairn_seeds_test(sim_append_coded_again_seed PROGRAM cairn_sim SEED 914000059 COUNT 1 ARGS --recovery)
-cairn_seeds_test(sim_recovery_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 1 ARGS --recovery --twice)
+cairn_seeds_test(sim_recovery_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 1 ARGS --recovery --strict --twice)
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 100 LONG 100 ARGS --kernel --faults none)
 cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 40 LONG 60 ARGS --kernel)
 cairn_seeds_test(sim_kernel_sync_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LONG 100 ARGS --kernel --sync-names)
+# Their programs avoid the known gaps, and nothing is excused.
+cairn_seeds_test(sim_strict_seeds PROGRAM cairn_sim SEED 2001 COUNT 48 ARGS --kernel --strict)
 # The leader dies together with a mount, or while one is cut off or stopped.
 cairn_seeds_test(sim_elections_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --kernel --elections)
 # Their processes die at random messages, and are replaced.

@@ -108,13 +108,14 @@ class FillRun {
   // No chunkserver stops, because its repair would take promised space.
   void cause_fault() {
     const size_t mount = random_->below(cluster_.mounts());
-    ++result_.faults;
     if (has_foreign_data_ && random_->chance(1, 2)) return add_foreign_data(mount);
     if (random_->chance(1, 3)) {
+      result_.count_fault("the leader restarts");
       tell("the leader restarts");
       cluster_.restart_leader(Crash::kProcess);
       simulator().run_for(8s);  // the next fault must not end a session
     } else {
+      result_.count_fault("a mount stops");
       tell(fmt::format("mount{} is stopped", mount));
       cluster_.mount_node(mount).pause();
       simulator().run_for(some(3s));
@@ -124,6 +125,7 @@ class FillRun {
 
   // The mount is stopped until the chunkservers have noticed, so that it has data that they refuse.
   void add_foreign_data(size_t mount) {
+    result_.count_fault("another program fills the disks");
     tell(fmt::format("another program fills the disks, while mount{} is stopped", mount));
     cluster_.mount_node(mount).pause();
     for (size_t i = 0; i < cluster_.servers(); ++i) {
@@ -143,7 +145,7 @@ class FillRun {
   template <class T>
   bool judge(const File& file, const std::string& call, const Result<T>& result, bool needs_space) {
     tell(fmt::format("{}: {}: {}", file.name, call, result ? "ok" : result.error().message()));
-    ++result_.operations;
+    result_.count_call(call);
     if (result) return true;
     ++result_.errors;
     ++result_.counts[needs_space ? "calls were refused" : "other calls failed for foreign data"];
@@ -198,6 +200,8 @@ class FillRun {
     const std::string data = random_text(length, random_->next_u64());
     const bool is_reserved = offset >= file.content.size() && offset + length <= file.reserved_end;
     const Result<void> written = co_await fs.write(file.open.handle, offset, Buffer::copy_of(data));
+    if (is_reserved && !written && has_foreign_data_ && !options_.gaps->excuse(Gap::kReservedSpaceTaken))
+      fail(file.name + ": a reserved write: " + written.error().message());
     if (!judge(file, fmt::format("write {} at {}", length, offset), written, !is_reserved)) co_return;
     result_.counts["writes were reserved"] += is_reserved;
     file.content.resize(std::max(file.content.size(), offset + length));
@@ -205,6 +209,7 @@ class FillRun {
   }
 
   Task<void> reserve(FS& fs, File& file) {
+    if (has_foreign_data_ && options_.gaps->avoids(Gap::kReservedSpaceTaken)) co_return;
     const uint64_t size = file.content.size(), length = 1 + random_->below(3 * kMiB);
     const Result<void> done =
         co_await fs.change_range(file.open.handle, FS::RangeChange::kAllocate, size, length, true, {});

@@ -3,7 +3,9 @@
 #include <memory>
 
 #include "tests/sim/faults/dead_sessions.h"
+#include "tests/sim/gaps.h"
 #include "tests/sim/kernel_history.h"
+#include "tests/sim/kernel_overlaps.h"
 #include "tests/sim/lock_history.h"
 #include "tests/sim/lost_names.h"
 
@@ -231,6 +233,48 @@ TEST(RegisterJudge, WhatIsSeenOfAChangeUnderWayMakesNothingCertain) {
   EXPECT_TRUE(cell.may_be(at(8), at(9), 0));
   cell.acknowledge(one, at(10));
   EXPECT_FALSE(cell.may_be(at(11), at(12), 0));
+}
+
+TEST(RegisterJudge, AValueThatAGapBringsBackNeedsAnExcuse) {
+  Register cell(0);
+  cell.acknowledge(cell.begin(1, at(1)), at(2));
+  (void)cell.begin_return(0, at(1));
+  EXPECT_TRUE(cell.has_only_come_back(at(3), at(4), 0));
+  EXPECT_FALSE(cell.has_only_come_back(at(3), at(4), 1));
+  EXPECT_FALSE(cell.has_only_come_back(at(1), at(4), 0));
+}
+
+// The first `wrong` seeds need an excuse for their only read.
+size_t violations_of(int wrong, int seeds, double exact_percent_min) {
+  GapTotals totals(1, exact_percent_min);
+  for (int seed = 0; seed < seeds; ++seed) {
+    Gaps gaps;
+    gaps.count_read(seed >= wrong || !gaps.excuse(Gap::kShortCopy));
+    totals.add(gaps);
+  }
+  return totals.violations().size();
+}
+
+TEST(GapJudge, OnlyAnExcessThatChanceDoesNotExplainBreaksACeilingOrFloor) {
+  EXPECT_EQ(violations_of(1, 4, 90), 0U);
+  EXPECT_EQ(violations_of(50, 100, 0), 1U);
+  EXPECT_EQ(violations_of(50, 100, 90), 2U);
+}
+
+TEST(GapJudge, AStrictSeedAvoidsGapsAndRefusesExcuses) {
+  Gaps strict(true), other;
+  EXPECT_TRUE(strict.avoids(Gap::kLateParts));
+  EXPECT_FALSE(other.avoids(Gap::kLateParts));
+  EXPECT_FALSE(strict.excuse(Gap::kShortCopy));
+  EXPECT_EQ(strict.refused(), "short-copy");
+}
+
+TEST(GapJudge, AWriteMayMeetAnotherMountsDirtyPageButNotItsStore) {
+  const FileUse write{.kind = FileUse::Kind::kWrite, .mount = 0, .first = 0, .end = 1};
+  FileUse store{.kind = FileUse::Kind::kStore, .mount = 1, .first = 7, .end = 9};
+  EXPECT_EQ(gap_beside(write, {&store, 1}, true), Gap::kStoreUndoesWrite);
+  store.kind = FileUse::Kind::kUnsynced;
+  EXPECT_EQ(gap_beside(write, {&store, 1}, true), std::nullopt);
 }
 
 }  // namespace

@@ -104,4 +104,50 @@ KernelRun::FilePtr KernelRun::any_open(const Worker& worker, bool (*fits)(const 
   return files.empty() ? nullptr : files[random_->below(files.size())];
 }
 
+// ---- overlaps that open a gap
+
+FileUse KernelRun::use_of(FileUse::Kind kind, const Worker& worker, FileHistory& file, Cells cells) {
+  const auto is_shorter = [&cells](uint64_t size) { return size < cells.end() * kCellBytes; };
+  return {.kind = kind,
+          .mount = worker.mount,
+          .inode = file.inode,
+          .first = cells.first,
+          .end = cells.end(),
+          .extends = file.size.may_be(now(), now(), is_shorter),
+          .trusts_fstat = kind == FileUse::Kind::kLoad || kind == FileUse::Kind::kStore,
+          .may_know_old_end = file.old_ends.contains(worker.mount)};
+}
+
+std::vector<FileUse> KernelRun::pending_uses() const {
+  std::vector<FileUse> uses;
+  for (const auto& [number, call] : calls_)
+    uses.append_range(call->uses);
+  return uses;
+}
+
+bool KernelRun::avoids(const FileUse& use) {
+  if (!gaps_.is_strict()) return false;
+  std::vector<FileUse> uses = pending_uses();
+  if (const std::optional<Gap> gap = gap_beside(use, uses, settings_.clears_tail)) return gaps_.avoids(*gap);
+  std::erase_if(uses, [&use](const FileUse& other) { return other.inode != use.inode; });
+  uses.push_back(use);
+  return now() < calm_at_ + kWellAfter && holding_back(uses) != nullptr && gaps_.avoids(Gap::kTruncationRefused);
+}
+
+Task<int> KernelRun::seek_after_chmod(size_t mount, FilePtr file) {
+  if (!file_of(SimKernel::inode_of(file))->mode_changed || !gaps_.avoids(Gap::kSizeAfterChmod)) co_return 0;
+  const int error = co_await kernel(mount)->seek_end(file);
+  co_return error;
+}
+
+bool KernelRun::spares_truncation() {
+  return gaps_.is_strict() && holding_back(pending_uses()) != nullptr && gaps_.avoids(Gap::kTruncationRefused);
+}
+
+bool KernelRun::avoids_faults() {
+  if (!dead_sessions_.need_calm(now())) return spares_truncation();
+  gaps_.always_avoid(Gap::kBlockedByDeadMount);
+  return true;
+}
+
 }  // namespace cairn

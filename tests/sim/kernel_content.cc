@@ -19,8 +19,10 @@ bool writes_in_place(const SimKernel::FilePtr& file) {
   return SimKernel::writable(file) && (SimKernel::flags_of(file) & O_APPEND) == 0;
 }
 
-Way way_of(const SimKernel::FilePtr& file) {
-  return SimKernel::is_direct(file) ? Way::kDirect : Way::kPages;
+Way way_of(const FileUse& use) {
+  if (use.kind == FileUse::Kind::kReserve) return Way::kNoBytes;  // so it cannot undo a store
+  if (use.kind == FileUse::Kind::kWrite) return Way::kPages;
+  return use.is_mapped_change() ? Way::kMapped : Way::kDirect;
 }
 
 int error_of(const Sys<uint64_t>& written, uint64_t bytes) {
@@ -30,7 +32,12 @@ int error_of(const Sys<uint64_t>& written, uint64_t bytes) {
 
 KernelRun::FileHistoryPtr KernelRun::changeable(const FilePtr& file) {
   const FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
-  return history && !history->lost && history->copies == 0 ? history : nullptr;
+  return history && history->is_known_at(now()) && history->copies == 0 ? history : nullptr;
+}
+
+void KernelRun::spoil(FileHistory& file) {
+  file.known_since = kNever;
+  file.spoiled_at = now();
 }
 
 // One of the sizes that the file may have.
@@ -54,13 +61,15 @@ KernelRun::Cells KernelRun::any_cells(FileHistory& file, bool may_grow) {
 }
 
 KernelRun::CallPtr KernelRun::begin_content(const Worker& worker, const FilePtr& file, const std::string& what,
-                                            Cells cells, Way way) {
+                                            const FileUse& use) {
+  const Cells cells{.first = use.first, .count = use.end - use.first};
   const FileHistoryPtr history = file_of(SimKernel::inode_of(file));
   const CallPtr call = begin(worker.mount, fmt::format("{} inode {} {}+{}{}", what, history->inode, cells.offset(),
                                                        cells.bytes(), SimKernel::is_direct(file) ? " direct" : ""));
   through(call, file);
   call->changes_through = call->file;
-  begin_store(call, history, {.way = way, .mount = worker.mount, .first = cells.first, .count = cells.count});
+  add_use(*call, use);
+  begin_store(call, history, {.way = way_of(use), .mount = worker.mount, .first = cells.first, .count = cells.count});
   return call;
 }
 
@@ -88,8 +97,11 @@ Task<void> KernelRun::do_write(Worker& worker) {
   const FileHistoryPtr history = changeable(file);
   const Cells cells = history ? any_cells(*history, true) : Cells();
   if (cells.count == 0) co_return;
+  using enum FileUse::Kind;
+  const FileUse use = use_of(SimKernel::is_direct(file) ? kDirectWrite : kWrite, worker, *history, cells);
+  if (avoids(use)) co_return;
   const uint64_t write = next_write_++;
-  const CallPtr call = begin_content(worker, file, fmt::format("write {}", write), cells, way_of(file));
+  const CallPtr call = begin_content(worker, file, fmt::format("write {}", write), use);
   for (uint64_t cell = cells.first; cell < cells.end(); ++cell)
     change(call, history->cell(cell), write);
   grow(call, *history, cells);
@@ -126,10 +138,10 @@ Task<void> KernelRun::do_append(Worker& worker) {
     appends = {.write = kAppended + next_write_++, .cells = 1 + random_->below(3), .begin = end, .end = end};
   }
   const Cells cells{.first = appends.end, .count = appends.cells};
-  if (cells.end() > kFileCells) co_return;
+  const FileUse use = use_of(FileUse::Kind::kAppend, worker, *history, cells);
+  if (cells.end() > kFileCells || avoids(use)) co_return;
   appends.end = cells.end();
-  const CallPtr call = begin_content(worker, file, fmt::format("append {}", appends.write), cells, Way::kDirect);
-  call->appends_bytes = cells.bytes();
+  const CallPtr call = begin_content(worker, file, fmt::format("append {}", appends.write), use);
   for (uint64_t cell = cells.first; cell < cells.end(); ++cell)
     change(call, history->cell(cell), appends.write);
   grow(call, *history, cells);
@@ -147,8 +159,7 @@ Task<void> KernelRun::do_append(Worker& worker) {
   end_content(call, *history, error_of(done, cells.bytes()));
 }
 
-// Whether the truncating mount had unwritten stores, and another mount had some too, or may not have answered
-// (docs/limits.md, "Mappings").
+// Whether the truncating mount had unwritten stores, and another mount had some too, or may not have answered.
 bool KernelRun::may_refuse_truncation(const Call& call, const FileHistory& file) const {
   std::set<size_t> storing;
   for (const auto& [number, store] : file.stores) {
@@ -160,22 +171,29 @@ bool KernelRun::may_refuse_truncation(const Call& call, const FileHistory& file)
   return storing.contains(call.mount) && (storing.size() > 1 || call.begin < calm_at_ + kWellAfter);
 }
 
-// By ftruncate(2), truncate(2) or O_TRUNC. It may also extend the file.
+// By ftruncate(2), truncate(2) or O_TRUNC. It may also extend the file. A spoiled file is emptied.
 Task<void> KernelRun::do_truncate(Worker& worker) {
   const FilePtr file = any_open(worker, SimKernel::writable);
-  const FileHistoryPtr history = changeable(file);
-  if (!history || !history->appends.calls.empty()) co_return;
+  const FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
+  const bool heals = history && history->is_spoiled() && !history->lost && history->stores.empty();
+  if (!(heals || changeable(file)) || !history->appends.calls.empty()) co_return;
   const bool opens = random_->chance(1, 6), by_handle = !opens && random_->chance(3, 4);
   const uint64_t size = likely_cells(*history);
   const uint64_t to =
       random_->chance(1, 4) ? random_->below(size + 1) : std::max<uint64_t>(size, 5) - 5 + random_->below(9);
-  const uint64_t first = opens ? 0 : std::min(to, kFileCells - 1);
+  const uint64_t first = opens || heals ? 0 : std::min(to, kFileCells - 1);
   const Cells cells{.first = first, .count = kFileCells - first};
+  const FileUse use =
+      use_of(opens ? FileUse::Kind::kTruncatingOpen : FileUse::Kind::kTruncate, worker, *history, cells);
+  if (avoids(use)) co_return;
   const std::string what = opens ? "open with O_TRUNC" : by_handle ? "ftruncate" : "truncate";
   ++result_.counts[history->stores.empty() ? "truncations" : "truncations during other changes"];
-  const CallPtr call = begin_content(worker, file, what, cells, Way::kDirect);
+  const CallPtr call = begin_content(worker, file, what, use);
   if (!by_handle) call->file = call->changes_through = 0;
   call->after.push_back([history, one = history->truncating.insert(worker.mount)] { history->truncating.erase(one); });
+  for (size_t mount = 0; mount < mounted_.size(); ++mount) {
+    if (mount != worker.mount) history->old_ends.insert(mount);
+  }
   change(call, history->size, cells.offset());
   for (uint64_t cell = cells.first; cell < cells.end(); ++cell)
     change(call, history->cell(cell), 0);
@@ -192,9 +210,14 @@ Task<void> KernelRun::do_truncate(Worker& worker) {
   }
   const bool may_refuse = now() >= call->begin + kRefusedAfter && may_refuse_truncation(*call, *history);
   // If the refused request was a repetition, the first one may have had an effect. The mount then reports EIO.
-  if (may_refuse && (result_.faults > 0 || options_.restarts)) may_fail_until_ = std::max(may_fail_until_, now() + 1ns);
-  if (done.error == EBUSY) ++result_.counts["truncations refused with EBUSY"];
-  end_content(call, *history, done.error, {may_refuse ? EBUSY : 0});
+  const bool is_unsure = done.error == EIO && !may_fail(EIO) && (result_.faults > 0 || options_.restarts);
+  const bool is_excused = may_refuse && (done.error == EBUSY || is_unsure) && gaps_.excuse(Gap::kTruncationRefused);
+  if (is_excused && is_unsure) may_fail_until_ = now() + 1ns;
+  end_content(call, *history, done.error, {is_excused ? EBUSY : 0});
+  if (heals && done && history->spoiled_at < call->begin) {
+    history->known_since = now();
+    ++result_.counts["spoiled files that were emptied"];
+  }
   if (done.value) worker.open.push_back(done.value);
 }
 
@@ -212,9 +235,9 @@ Task<void> KernelRun::do_allocate(Worker& worker) {
   const int mode = kModes[random_->below(kModes.size())];
   const bool zeroes = (mode & ~FALLOC_FL_KEEP_SIZE) != 0;
   if (!zeroes && random_->chance(1, 2)) cells = {.first = 0, .count = cells.end()};
-  // Reserving changes no byte, so it cannot undo a store.
-  const CallPtr call =
-      begin_content(worker, file, fmt::format("fallocate {:#x}", mode), cells, zeroes ? Way::kDirect : Way::kNoBytes);
+  const FileUse use = use_of(zeroes ? FileUse::Kind::kZero : FileUse::Kind::kReserve, worker, *history, cells);
+  if (avoids(use)) co_return;
+  const CallPtr call = begin_content(worker, file, fmt::format("fallocate {:#x}", mode), use);
   call->file = 0;  // it leaves the report of a loss to other calls
   for (uint64_t cell = cells.first; zeroes && cell < cells.end(); ++cell)
     change(call, history->cell(cell), 0);
@@ -236,12 +259,19 @@ Task<void> KernelRun::do_copy(Worker& worker) {
   }
   const FileHistoryPtr source = from ? file_of(SimKernel::inode_of(from)) : nullptr;
   const FileHistoryPtr target = changeable(to);
-  if (!source || source->lost || !source->truncating.empty() || !target || !target->appends.calls.empty()) co_return;
+  if (!source || !source->is_known_at(now()) || !source->truncating.empty() || !target ||
+      !target->appends.calls.empty())
+    co_return;
   const std::vector<uint64_t> sizes = source->size.possible(now());
   if (sizes.size() > 1 || sizes.front() == 0) co_return;
   const uint64_t first = random_->chance(1, 4) ? random_->below(sizes.front() / kCellBytes) : 0;
   const Cells cells{.first = first, .count = sizes.front() / kCellBytes - first};
-  const CallPtr call = begin_content(worker, to, fmt::format("copy of {} to", source->inode), cells, Way::kDirect);
+  FileUse reading = use_of(FileUse::Kind::kRead, worker, *source, cells);
+  reading.trusts_fstat = true;
+  const FileUse writing = use_of(FileUse::Kind::kCopy, worker, *target, cells);
+  if (avoids(reading) || avoids(writing)) co_return;
+  const CallPtr call = begin_content(worker, to, fmt::format("copy inode {} to", source->inode), writing);
+  add_use(*call, reading);
   call->file = 0;  // it leaves the report of a loss to other calls
   ++source->copies;
   call->after.push_back([source] { --source->copies; });
@@ -252,12 +282,20 @@ Task<void> KernelRun::do_copy(Worker& worker) {
   grow(call, *target, cells);
   change(call, target->mtime, 0);
   SimKernel& vfs = *kernel(worker.mount);
-  const Sys<SimKernel::Stat> known = co_await vfs.fstat(from);
+  Sys<SimKernel::Stat> known;
+  known.error = co_await seek_after_chmod(worker.mount, from);
+  if (known) known = co_await vfs.fstat(from);
   Sys<SimKernel::Copied> done{.error = known.error};
   if (known) done = co_await vfs.copy(from, to, cells.offset(), cells.bytes());
   const bool is_short = done && done.value.bytes != cells.bytes();
   ++result_.counts[is_short ? "short copies" : done.value.by_mount ? "clones" : "copies by the kernel"];
-  if (is_short || source->lost || call->may_be_old || mounted_[worker.mount].stopped) target->lost = true;
+  if (source->lost || call->may_be_old || mounted_[worker.mount].stopped) {
+    target->lost = true;
+  } else if (!source->is_known_at(call->begin) || (is_short && gaps_.excuse(Gap::kShortCopy))) {
+    spoil(*target);
+  } else if (is_short) {
+    fail(fmt::format("call {} ({}) copies only {} bytes", call->number, call->what, done.value.bytes));
+  }
   end_content(call, *target, done.error);
 }
 
@@ -265,9 +303,12 @@ Task<void> KernelRun::do_set_time(Worker& worker) {
   const FilePtr file = any_open(worker);
   const FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
   if (!history) co_return;
+  const FileUse use = use_of(FileUse::Kind::kSetAttributes, worker, *history, {});
+  if (avoids(use)) co_return;
   const uint64_t number = next_write_++;
   const CallPtr call = begin(worker.mount, fmt::format("utime {} inode {}", number, history->inode));
   call->restores_size = true;
+  add_use(*call, use);
   change(call, history->mtime, number);
   ++result_.counts["times set"];
   const int error = co_await kernel(worker.mount)->set_mtime(file, Duration(number));

@@ -48,6 +48,12 @@ Register::Change Register::begin_growth(uint64_t value, TimePoint now, std::vect
   return change;
 }
 
+Register::Change Register::begin_return(uint64_t value, TimePoint now) {
+  const Change change = begin(value, now);
+  changes_[change].returns = true;
+  return change;
+}
+
 void Register::acknowledge(Change change, TimePoint now) {
   One& one = changes_.at(change);
   one.ended = std::min(one.ended, now);
@@ -140,6 +146,12 @@ bool Register::may_be(TimePoint begin, TimePoint end, uint64_t value, bool fresh
   }
   if (unknown.size() == 1) unknown.front()->value = value;
   return true;
+}
+
+bool Register::has_only_come_back(TimePoint begin, TimePoint end, uint64_t value) const {
+  std::vector<const One*> reasons = not_replaced(begin);
+  std::erase_if(reasons, [&](const One* one) { return one->began > end || one->value != value; });
+  return !reasons.empty() && std::ranges::all_of(reasons, &One::returns);
 }
 
 std::optional<uint64_t> Register::certain() const {

@@ -43,6 +43,8 @@ class Register {
   Change begin(uint64_t value, TimePoint now, std::vector<uint64_t> on_the_way = {});
   // For a size: the value becomes at least `value`.
   Change begin_growth(uint64_t value, TimePoint now, std::vector<uint64_t> on_the_way = {});
+  // For an earlier value that a known gap may bring back.
+  Change begin_return(uint64_t value, TimePoint now);
   void acknowledge(Change change, TimePoint now);
   void acknowledge(Change change, TimePoint now, uint64_t value);
   // The change has not taken effect, and will not.
@@ -58,6 +60,8 @@ class Register {
   // kUnknown.
   bool may_be(TimePoint begin, TimePoint end, const std::function<bool(uint64_t)>& fits, bool fresh = false);
   bool may_be(TimePoint begin, TimePoint end, uint64_t value, bool fresh = false);
+  // Whether only a change of begin_return() explains such a read.
+  bool has_only_come_back(TimePoint begin, TimePoint end, uint64_t value) const;
   // A read between these times has returned `value`. If several values were possible, because calls overlapped or their
   // results are unknown, this excludes the others for all later reads.
   void seen(TimePoint begin, TimePoint end, uint64_t value);
@@ -74,6 +78,7 @@ class Register {
     TimePoint ended = kNever;  // acknowledged
     bool sure = false;         // otherwise it may never take effect
     bool grows = false;
+    bool returns = false;
     std::vector<uint64_t> on_the_way;
   };
   TimePoint overwritten_until(TimePoint time) const;
@@ -89,6 +94,9 @@ class Register {
 struct FileHistory {
   explicit FileHistory(uint64_t inode_in) : inode(inode_in), size(0), mode(0644), mtime(0) {}
   Register& cell(uint64_t index);
+  // Whether the bytes and size can be checked for a call that began then.
+  bool is_known_at(TimePoint begin) const { return !lost && begin >= known_since; }
+  bool is_spoiled() const { return known_since == kNever; }
 
   uint64_t inode;
   Register size;
@@ -96,9 +104,12 @@ struct FileHistory {
   Register mtime;  // the number of the call that has set it; 0: the time of a change
   std::map<uint64_t, Register> cells;
   bool lost = false;       // data that was not durable may be lost: do not check bytes and size any more
-  bool time_lost = false;  // a mount has lost its session: do not check the time any more
+  bool time_lost = false;  // a mount may have lost its session
+  TimePoint known_since{};  // kNever: a known gap has spoiled the file, until its next truncation to 0
+  TimePoint spoiled_at{};
   bool mode_changed = false;
   std::multiset<size_t> truncating;  // the mount of each pending truncation
+  std::set<size_t> old_ends;         // mounts whose kernel may have the size from before another mount's truncation
   uint32_t copies = 0;               // pending ones from this file, which must not change meanwhile
   TimePoint changed_at{};            // when a change of bytes last ended
   // Appends that overlap write equal records, so their order does not matter.

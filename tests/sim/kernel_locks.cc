@@ -88,6 +88,7 @@ Task<void> KernelRun::do_lock(Worker& worker) {
   }
   bool waits = random_->chance(2, 3);
   LockHistory::Wanted asked = wanted(worker, what);
+  if (const std::optional<Gap> gap = locks_.lingering(asked, now(), now(), false)) waits = waits || gaps_.avoids(*gap);
   asked.waits = waits;
   CallPtr call = begin(worker.mount, fmt::format("{} inode {} by {:x}{}", text_of(what.lock), asked.inode, asked.owner,
                                                  waits ? ", waiting" : ""));
@@ -100,13 +101,19 @@ Task<void> KernelRun::do_lock(Worker& worker) {
   bool known = end(call, error, {EAGAIN, EINTR, EDEADLK});
   std::string wrong;
   if (error == 0) wrong = locks_.done(call->lock, now());
-  if (error == EAGAIN) wrong = waits ? "it was to wait" : locks_.refused(call->lock, now());
+  if (error == EAGAIN) wrong = waits ? "it was to wait" : check_refusal(*call, asked);
   if (error == EDEADLK) wrong = locks_.deadlocked(call->lock, now());
   if (error == EINTR) locks_.interrupted(call->lock, now());
   if (!known) locks_.failed(call->lock, now());
   if (error == EINTR && !(waits && call->signal->came)) wrong = "there was no signal";
   if (!wrong.empty()) fail(fmt::format("call {} ({}): {}: {}", call->number, call->what, strerror(error), wrong));
   if (error == 0) worker.locked.push_back(std::move(what));
+}
+
+std::string KernelRun::check_refusal(const Call& call, const LockHistory::Wanted& asked) {
+  const std::optional<Gap> gap = locks_.lingering(asked, call.begin, now(), true);
+  const std::string wrong = locks_.refused(call.lock, now());
+  return gap && !gaps_.excuse(*gap) ? "only a released lock is in its way" : wrong;
 }
 
 Task<void> KernelRun::let_go_later(CallPtr call) {
@@ -121,6 +128,7 @@ Task<void> KernelRun::let_go_later(CallPtr call) {
 Task<void> KernelRun::do_test_lock(Worker& worker, Locked what) {
   LockHistory::Wanted asked = wanted(worker, what);
   asked.looks = true;
+  if (const std::optional<Gap> gap = locks_.lingering(asked, now(), now(), false); gap && gaps_.avoids(*gap)) co_return;
   CallPtr call = begin(worker.mount, fmt::format("look for {} inode {}", text_of(what.lock), asked.inode));
   call->lock = locks_.begin(asked, now(), mounted_[worker.mount].ill);
   Sys<bool> there = co_await kernel(worker.mount)->test_lock(what.file, what.lock);
@@ -128,7 +136,7 @@ Task<void> KernelRun::do_test_lock(Worker& worker, Locked what) {
     locks_.failed(call->lock, now());
     co_return;
   }
-  std::string wrong = there.value ? locks_.refused(call->lock, now()) : locks_.nobody_there(call->lock, now());
+  std::string wrong = there.value ? check_refusal(*call, asked) : locks_.nobody_there(call->lock, now());
   if (!wrong.empty())
     fail(fmt::format("call {} ({}) {}: {}", call->number, call->what, there.value ? "finds one" : "finds none", wrong));
 }
@@ -142,6 +150,10 @@ Task<void> KernelRun::do_unlock(Worker& worker) {
   what.lock.type = F_UNLCK;
   if (part && what.lock.start + kLockCellBytes < kLockCells * kLockCellBytes)
     what.lock.end = what.lock.start + kLockCellBytes - 1;
+  co_await unlock(worker, std::move(what));
+}
+
+Task<void> KernelRun::unlock(Worker& worker, Locked what) {
   LockHistory::Wanted asked = wanted(worker, what);
   CallPtr call = begin(worker.mount, fmt::format("{} inode {} by {:x}", text_of(what.lock), asked.inode, asked.owner));
   call->lock = locks_.begin(asked, now(), mounted_[worker.mount].ill);

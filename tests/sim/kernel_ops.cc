@@ -13,7 +13,6 @@ namespace {
 using namespace std::chrono_literals;
 constexpr Duration kHappensWithin = 30s;  // a request without a reply
 constexpr Duration kGivesUp = 59s;        // slightly less than a request's timeout
-constexpr uint32_t kPermissions = 0777;
 }  // namespace
 
 // ---- calls
@@ -26,9 +25,28 @@ KernelRun::CallPtr KernelRun::begin(size_t mount, std::string what) {
   call->begin = now();
   call->may_be_old = mounted_[mount].stopped;
   calls_[call->number] = call;
-  ++result_.operations;
+  result_.count_call(what);
   tell("  " + std::to_string(call->number) + " begins: " + call->what);
   return call;
+}
+
+void KernelRun::add_use(Call& call, const FileUse& use) {
+  for (const auto& [number, other] : calls_) {
+    for (const FileUse& theirs : other->uses) {
+      if (theirs.inode != use.inode) continue;
+      call.met.push_back(theirs);
+      other->met.push_back(use);
+    }
+  }
+  call.uses.push_back(use);
+}
+
+void KernelRun::note_size(Call& call, const FilePtr& file) {
+  call.put_away = SimKernel::put_away(file);
+  call.is_crowded = std::ranges::any_of(calls_, [&](const auto& item) {
+    const Call& other = *item.second;
+    return other.mount == call.mount && other.what.starts_with("write") && now() > other.begin + 1s;
+  });
 }
 
 void KernelRun::change(const CallPtr& call, Register& target, uint64_t value, std::vector<uint64_t> on_the_way) {
@@ -44,7 +62,6 @@ bool KernelRun::end(const CallPtr& call, int error, std::initializer_list<int> r
   for (const auto& [number, other] : calls_) {
     if (call->restores_size && other->mount == call->mount)
       other->restored_from = std::min(other->restored_from, call->begin);
-    if (other->mount == call->mount) other->appended_beside += call->appends_bytes;
     horizon = std::min({horizon, other->begin, other->restored_from});
   }
   if (error == 0) names_changed(call);
@@ -77,10 +94,11 @@ bool KernelRun::end(const CallPtr& call, int error, std::initializer_list<int> r
   of_locks = of_locks || (error == EIO && locks_.may_need_lock(call->changes_through));
   ++result_.errors;
   // If a single master dies repeatedly, the session of a dead mount does not end, and requests that wait for that may
-  // fail after 60 s (docs/limits.md, "Known gaps").
+  // fail after 60 s.
   bool restless = !options_.hard && error == EIO && now() - call->begin >= kGivesUp &&
                   std::ranges::count_if(masters_changed_, [&](TimePoint when) { return when > call->begin; }) >= 3;
-  if (!may_fail(error) && !restless && !of_locks) fail(call->what + ": " + std::strerror(error));
+  if (!may_fail(error) && !of_locks && !(restless && gaps_.excuse(Gap::kBlockedByDeadMount)))
+    fail(call->what + ": " + std::strerror(error));
   return false;
 }
 
@@ -104,69 +122,6 @@ void KernelRun::seen_name(const CallPtr& call, Slot& slot, int error, uint64_t i
   fail(fmt::format("call {} ({}), begun at {:.6f}, sees {} as {};{}", call->number, call->what,
                    std::chrono::duration<double>(call->begin.time_since_epoch()).count(), path(slot), value,
                    slot.value.describe()));
-}
-
-void KernelRun::seen_attributes(const CallPtr& call, const SimKernel::Stat& stat) {
-  FileHistoryPtr file = file_of(stat.inode);
-  if (!file || (stat.mode & 0170000) != 0100000) return;
-  if (!file->mode.may_be(call->begin, now(), stat.mode & kPermissions))
-    fail(fmt::format("call {} ({}) sees mode {:o} of inode {};{}", call->number, call->what, stat.mode & kPermissions,
-                     stat.inode, file->mode.describe()));
-  if (file->lost) return;
-  if (!file->size.may_be(call->begin, now(), stat.size))
-    fail(fmt::format("call {} ({}) sees size {} of inode {};{}", call->number, call->what, stat.size, stat.inode,
-                     file->size.describe()));
-  if (file->stores.empty() && file->changed_at < call->begin) file->size.seen(call->begin, now(), stat.size);
-  // The recovery after a dead writer or process may advance the time (docs/limits.md, "Known gaps").
-  const auto set_by = static_cast<uint64_t>(stat.mtime < 1s ? stat.mtime.count() : 0);
-  if (!file->time_lost && !options_.restarts && !file->mtime.may_be(call->begin, now(), set_by))
-    fail(fmt::format("call {} ({}) sees time {} of inode {};{}", call->number, call->what, set_by, stat.inode,
-                     file->mtime.describe()));
-}
-
-// During the call, its kernel may have used the size that the file had at this time, or a later one.
-TimePoint KernelRun::size_since(const Call& call) const {
-  TimePoint since = std::min(call.begin, call.restored_from);
-  for (const auto& [number, other] : calls_) {
-    if (other->restores_size && other->mount == call.mount) since = std::min(since, other->begin);
-  }
-  return since;
-}
-
-// A read returned data up to `end`; the file ended there (`ends`), or the read did.
-void KernelRun::seen_end(const CallPtr& call, FileHistory& file, uint64_t end, bool ends) {
-  if (file.lost || call->may_be_old) return;
-  auto fits = [&](uint64_t one) { return ends ? one == end : one >= end; };
-  if (file.size.may_be(ends ? size_since(*call) : call->begin, now(), fits)) return;
-  // A concurrent truncation: the read found some pages from before it, then none. Local disks behave the same, because
-  // read(2) does not guarantee a consistent result.
-  // The kernel adds its mount's appends to the size that it has cached, so the read may also end inside one of them.
-  uint64_t appended = call->appended_beside;
-  for (const auto& [number, other] : calls_)
-    appended += other->mount == call->mount ? other->appends_bytes : 0;
-  auto longer = [&](uint64_t one) { return one + appended >= end; };
-  auto shorter = [&](uint64_t one) { return one <= end; };
-  bool torn = ends && (end % kSimPageBytes == 0 || appended > 0) && file.size.may_be(call->begin, now(), longer) &&
-              file.size.may_be(call->begin, now(), shorter);
-  if (torn) return;
-  fail(fmt::format("call {} ({}) finds the end of inode {} {} {};{}", call->number, call->what, file.inode,
-                   ends ? "at" : "beyond", end, file.size.describe()));
-}
-
-void KernelRun::seen_bytes(const CallPtr& call, FileHistory& file, uint64_t offset, const std::string& data) {
-  if (file.lost || call->may_be_old) return;
-  for (uint64_t at = 0; at + kCellBytes <= data.size() && !failed(); at += kCellBytes) {
-    Register& cell = file.cell((offset + at) / kCellBytes);
-    std::optional<uint64_t> write = write_of(std::string_view(data).substr(at, kCellBytes), offset + at);
-    if (write && cell.may_be(call->begin, now(), *write)) {
-      cell.seen(call->begin, now(), *write);
-      continue;
-    }
-    std::string what = write ? "write " + std::to_string(*write) : std::string("no write at all");
-    fail(fmt::format("call {} ({}), begun at {:.6f}, reads {} of inode {} as of {};{}", call->number, call->what,
-                     std::chrono::duration<double>(call->begin.time_since_epoch()).count(), offset + at, file.inode,
-                     what, cell.describe()));
-  }
 }
 
 // ---- applications
@@ -258,17 +213,28 @@ Task<void> KernelRun::do_close(Worker& worker) {
   FilePtr file = worker.open[which];
   worker.open.erase(worker.open.begin() + static_cast<ptrdiff_t>(which));
   uint64_t inode = SimKernel::inode_of(file);
-  CallPtr call = begin(worker.mount, "close inode " + std::to_string(inode));
   uint64_t number = number_of(worker.mount, file), process = process_of(worker);
   bool flushes = SimKernel::flushes(file);
+  // Without a FLUSH, locks that the process has set through other descriptors stay until these are closed.
+  const auto other = std::ranges::find_if(worker.locked, [&](const Locked& one) {
+    return one.lock.kind == SimKernel::Lock::Kind::kProcess && one.file != file &&
+           SimKernel::inode_of(one.file) == inode;
+  });
+  if (!flushes && other != worker.locked.end()) {
+    const Locked all{other->file, {.kind = SimKernel::Lock::Kind::kProcess, .process = process, .type = F_UNLCK}};
+    if (gaps_.avoids(Gap::kIgnoredClose)) {
+      co_await unlock(worker, all);
+    } else {
+      (void)gaps_.excuse(Gap::kIgnoredClose);
+    }
+  }
+  CallPtr call = begin(worker.mount, "close inode " + std::to_string(inode));
   if (flushes) through(call, file);
   locks_.closing(inode, number, process, now());
   forget_locked(worker, file);
   int error = co_await kernel(worker.mount)->close(file, process);
   bool last = std::ranges::none_of(worker.open, [&](const FilePtr& one) { return SimKernel::inode_of(one) == inode; });
-  // Without a FLUSH, locks that the process has set through other descriptors stay until these are closed
-  // (docs/limits.md, "Known gaps").
-  locks_.closed(inode, number, flushes || last ? process : 0, now());
+  locks_.closed(inode, number, flushes || last ? process : 0, now(), flushes);
   if (!end(call, error, {})) {
     if (FileHistoryPtr history = file_of(inode)) history->lost = true;
   }
@@ -354,6 +320,8 @@ Task<void> KernelRun::do_move(Worker& worker, bool link) {
   if (*inode == 0 || !file_of(*inode)) co_return;
   std::optional<uint64_t> replaced = to.value.certain();
   if (!replaced || *replaced == *inode || (*replaced != 0 && !file_of(*replaced))) co_return;
+  const FileUse use = use_of(FileUse::Kind::kSetAttributes, worker, *file_of(*inode), {});
+  if (link && avoids(use)) co_return;
   to.exclusive = true;
   if (link) {
     ++from.pinned;
@@ -362,6 +330,7 @@ Task<void> KernelRun::do_move(Worker& worker, bool link) {
   }
   CallPtr call = begin(worker.mount, (link ? "link " : "rename ") + path(from) + " " + path(to));
   call->restores_size = link;
+  if (link) add_use(*call, use);
   call->after.push_back([&from, &to, link] {
     to.exclusive = false;
     if (link) {
@@ -371,9 +340,8 @@ Task<void> KernelRun::do_move(Worker& worker, bool link) {
     }
   });
   // An inode that takes another name's place in listings, or comes from another directory, may be missed by a
-  // concurrent listing. With several masters, this is true for all renames, because an isolated master may have an old
-  // state (ReplicatedLog::apply_level).
-  if (link || *replaced != 0 || from.folder != to.folder || cluster_.masters() > 1) {
+  // concurrent listing.
+  if (link || *replaced != 0 || from.folder != to.folder) {
     moved_[*inode] = kNever;
     call->after.push_back([this, inode = *inode] { moved_[inode] = now(); });
   }
@@ -395,57 +363,18 @@ Task<void> KernelRun::do_chmod(Worker& worker) {
   std::optional<uint64_t> inode = slot.value.certain();
   FileHistoryPtr file = inode ? file_of(*inode) : nullptr;
   if (!file || slot.exclusive || slot.changing > 0) co_return;
+  const FileUse use = use_of(FileUse::Kind::kChmod, worker, *file, {});
+  if (avoids(use)) co_return;
   ++slot.pinned;
   uint32_t mode = 0600 + static_cast<uint32_t>(random_->below(64));
   CallPtr call = begin(worker.mount, fmt::format("chmod {} {:o}", path(slot), mode));
   call->restores_size = true;
+  add_use(*call, use);
   call->after.push_back([&slot] { --slot.pinned; });
   change(call, file->mode, mode);
   file->mode_changed = true;
   int error = co_await kernel(worker.mount)->chmod(path(slot), mode);
   (void)end(call, error, {});
-}
-
-// ---- bytes
-
-Task<void> KernelRun::do_read(Worker& worker) {
-  FilePtr file =
-      any_open(worker, [](const FilePtr& one) { return (SimKernel::flags_of(one) & O_ACCMODE) != O_WRONLY; });
-  FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
-  if (!history) co_return;
-  const uint64_t cells = random_->chance(1, 4) ? kFileCells : likely_cells(*history) + 1;
-  uint64_t offset = random_->below(cells) * kCellBytes;
-  uint64_t size = (1 + random_->below(random_->chance(1, 4) ? kFileCells : kCellsAtOnce)) * kCellBytes;
-  bool mapped = random_->chance(1, 4) && can_map(file);
-  CallPtr call = begin(worker.mount, fmt::format("{} inode {} {}+{}{}", mapped ? "load" : "read", history->inode,
-                                                 offset, size, SimKernel::is_direct(file) ? " direct" : ""));
-  SimKernel& vfs = *kernel(worker.mount);
-  uint64_t put_away = SimKernel::put_away(file);
-  Sys<std::string> data;
-  if (mapped) {
-    data = co_await vfs.load(file, offset, size);
-  } else {
-    data = co_await vfs.read(file, offset, size);
-  }
-  if (!end(call, data.error, {}) || !data) co_return;
-  // If the kernel ignored the attributes that it had requested, it used the end that it knew before
-  // (docs/limits.md, "Known gaps").
-  bool ends = data.value.size() < size;
-  bool asked_in_vain = ends && SimKernel::put_away(file) != put_away;
-  // Past the end of the file, a mapping may briefly show zeros. So may a read, if the kernel learned an older size at
-  // the same moment (docs/limits.md, "Known gaps").
-  bool whole_pages = !ends || (offset + data.value.size()) % kSimPageBytes == 0;
-  bool zeros = whole_pages && data.value.find_last_not_of('\0') + 1 <= data.value.size() - kCellBytes;
-  // A store that has raced with the truncation may have replaced these zeros.
-  const uint64_t last = (offset + data.value.size()) / kCellBytes - 1;
-  const bool stored = whole_pages && std::ranges::any_of(history->stores, [&](const auto& item) {
-                        const FileHistory::Store& store = item.second;
-                        return store.way == FileHistory::Way::kMapped && store.mount == worker.mount &&
-                               store.first <= last && last < store.first + store.count;
-                      });
-  if (!mapped && !asked_in_vain && !zeros && !stored && !data.value.empty())
-    seen_end(call, *history, offset + data.value.size(), ends);
-  seen_bytes(call, *history, offset, data.value);
 }
 
 Task<void> KernelRun::do_fsync(Worker& worker) {

@@ -25,8 +25,7 @@ bool KernelRun::next_outage() {
   tell(fmt::format("outage: all {} {} for {} s", of_masters ? "masters" : "chunkservers", crashes ? "crash" : "stop",
                    duration / 1s));
   ++outages_;
-  ++result_.faults;
-  ++result_.counts[of_masters ? "outages of all masters" : "outages of all chunkservers"];
+  result_.count_fault(of_masters ? "all masters are down" : "all chunkservers are down");
   const Duration spread = some(5s);  // of the returns
   const std::vector<size_t> masters = cluster_.wanted_masters();
   for (size_t i = 0; i < (of_masters ? masters.size() : cluster_.servers()); ++i) {

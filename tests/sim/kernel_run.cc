@@ -158,13 +158,14 @@ bool KernelRun::work_left() const {
 }
 
 // Only a mount that was silent for long may lose its session. A short silence suffices if it prolongs a truncation that
-// holds back dirty pages, because no recall is answered meanwhile (docs/limits.md, "Mappings").
+// holds back dirty pages, because no recall is answered meanwhile.
 void KernelRun::watch_session(size_t mount) {
   Mounted& mounted = mounted_[mount];
   const FileSystem* fs = cluster_.file_system(mount);
   if (!mounted.process || !fs) return;
   const Duration held = kernel(mount)->held_back_for();
-  if (!mounted.ill && held > kShort + kReconnect && now() - held < mounted.silent_until) ill_until(mount, 0s);
+  const bool is_prolonged = held > kShort + kReconnect && now() - held < mounted.silent_until;
+  if (!mounted.ill && is_prolonged && gaps_.excuse(Gap::kSessionLostInTruncation)) ill_until(mount, 0s);
   const SessionId before = std::exchange(mounted.session, fs->session());
   if (before && before != mounted.session && !mounted.ill)
     fail(fmt::format("mount{} has lost its session, although it was healthy", mount));
@@ -238,9 +239,9 @@ bool KernelRun::run_for(Duration duration) {
 
 void KernelRun::start_mount(size_t mount) {
   SimKernelSettings settings = settings_;
-  settings.on_known_gap = [this](uint64_t inode) {
-    ++result_.counts["known gaps of the kernel"];
-    if (const FileHistoryPtr file = file_of(inode)) file->lost = true;
+  settings.on_known_gap = [this](Gap gap, uint64_t inode) {
+    const FileHistoryPtr file = file_of(inode);
+    if (file && !file->lost && gaps_.excuse(gap)) spoil(*file);
   };
   if (options_.story) {
     settings.trace = [this, mount](const std::string& line) {
@@ -414,9 +415,11 @@ std::optional<Duration> KernelRun::fate(size_t mount) {
   if (!mounted.process && now() > mounted.served_at + 1s) return std::nullopt;
   auto starves = [this](const auto& call) { return !call.second->signal && now() > call.second->begin + 3s; };
   if (now() > outage_end_ && std::ranges::any_of(calls_, starves)) return std::nullopt;
+  if (spares_truncation()) return std::nullopt;
   if (mounted.process) mounted.served_at = now();
   mounted.process = nullptr;
   ++result_.restarts;
+  ++result_.counts["fault: a mount's process is replaced"];
   tell(fmt::format("the process of mount{} dies", mount));
   return some(random_->chance(1, 8) ? 300ms : 5ms);
 }
@@ -512,14 +515,14 @@ Duration KernelRun::vary_lapse(Duration duration) {
 void KernelRun::next_election() {
   const std::optional<size_t> leader = cluster_.leading_master();
   const size_t mount = random_->below(cluster_.mounts());
-  if (now() < calm_at_ + quiet_time_ || dead_sessions_.need_calm(now()) || !leader) return;
+  if (now() < calm_at_ + quiet_time_ || !leader || avoids_faults()) return;
   if (!mounted_[mount].process || !cluster_.mount_node(mount).running()) return;
   quiet_time_ = kReconnect + some(1s);
   constexpr std::array<uint32_t, 8> kKinds = {0,          kKillMount, kPause,     kPause,
                                               kPartition, kPartition, kPartition, kPartition};
   const uint32_t kind = kKinds[random_->below(kKinds.size())];
   const Duration duration = random_->chance(3, 4) ? 2s + some(kShort - 2s) : 6s + some(16s);
-  ++result_.faults;
+  result_.count_fault(fault_names(kKillMaster | kind));
   tell(fmt::format("fault: kill-master{} and {} (mount{}, {} ms)", *leader, fault_names(kind), mount, duration / 1ms));
   if (kind == kKillMount) crash_mount(mount);
   if (kind == kPause) stop_mount(mount, duration);
@@ -531,7 +534,7 @@ void KernelRun::next_election() {
 
 // One fault at a time, with a pause to recover.
 void KernelRun::next_fault() {
-  if (now() < calm_at_ + quiet_time_ || dead_sessions_.need_calm(now())) return;
+  if (now() < calm_at_ + quiet_time_ || avoids_faults()) return;
   quiet_time_ = 500ms + some(4s);
   if (options_.hard && next_outage()) return;
   constexpr std::array<uint32_t, 7> kKinds = {kKillServer, kKillMaster, kKillMount, kPartition,
@@ -544,8 +547,8 @@ void KernelRun::next_fault() {
   size_t master = masters[random_->below(masters.size())];
   size_t server = random_->below(cluster_.servers());
   Duration duration = random_->chance(1, 2) ? some(kShort) : 6s + some(16s);
-  if ((kind == kPartition || kind == kPause) && !start_witness(mount, duration)) return;
-  ++result_.faults;
+  if ((kind == kPartition || kind == kPause) && (!start_witness(mount, duration) || spares_truncation())) return;
+  result_.count_fault(fault_names(kind));
   tell(fmt::format("fault: {} (mount{}, master{}, server{}, {} ms)", fault_names(kind), mount, master, server,
                    duration / 1ms));
   switch (kind) {

@@ -22,6 +22,7 @@
 #include "tests/sim/faults/dead_sessions.h"
 #include "tests/sim/footprint_check.h"
 #include "tests/sim/kernel_history.h"
+#include "tests/sim/kernel_overlaps.h"
 #include "tests/sim/lock_history.h"
 #include "tests/sim/loss_witness.h"
 #include "tests/sim/progress_check.h"
@@ -62,11 +63,13 @@ class KernelRun {
     std::string what;
     TimePoint begin{};
     bool may_be_old = false;  // the process was stopped, so its kernel may have old pages
-    // After chmod, utime and link, the kernel takes the size of the reply, however late that is (docs/limits.md).
+    // After chmod, utime and link, the kernel takes the size of the reply, however late that is.
     bool restores_size = false;
     TimePoint restored_from = kNever;  // the earliest begin of such a call that has ended during this one
-    uint64_t appends_bytes = 0;
-    uint64_t appended_beside = 0;  // bytes of the appends on its mount that have ended during this call
+    std::vector<FileUse> uses;
+    std::vector<FileUse> met;  // the uses of the same files by calls that overlap this one
+    uint64_t put_away = 0;     // SimKernel::put_away() at its begin
+    bool is_crowded = false;   // a write on its mount had waited for a second, so the mount sends no notices of sizes
     std::vector<Change> changes;
     std::vector<std::function<void()>> after;  // run when the call has ended
     uint64_t file = 0;                         // the open file through which it would report lost data; 0: none
@@ -86,6 +89,14 @@ class KernelRun {
     bool running = false;
     std::vector<FilePtr> open;
     std::vector<Locked> locked;
+  };
+
+  struct Cells {
+    uint64_t first = 0;
+    uint64_t count = 0;
+    uint64_t end() const { return first + count; }
+    uint64_t offset() const { return first * kCellBytes; }
+    uint64_t bytes() const { return count * kCellBytes; }
   };
 
   // kernel_run.cc
@@ -135,20 +146,28 @@ class KernelRun {
   Slot& any_slot();
   // `fits`: the open files to choose from.
   FilePtr any_open(const Worker& worker, bool (*fits)(const FilePtr&) = nullptr);
+  FileUse use_of(FileUse::Kind kind, const Worker& worker, FileHistory& file, Cells cells);
+  std::vector<FileUse> pending_uses() const;
+  // Whether a strict seed must leave this call out.
+  bool avoids(const FileUse& use);
+  // Whether no fault may begin now. The first is true only in a strict seed, while a truncation holds pages back.
+  bool spares_truncation();
+  bool avoids_faults();
+  // In a strict seed, gives the kernel the size that fstat may miss. Returns an errno.
+  Task<int> seek_after_chmod(size_t mount, FilePtr file);
 
   // kernel_ops.cc
   Task<void> work(size_t worker);
   CallPtr begin(size_t mount, std::string what);
+  void add_use(Call& call, const FileUse& use);
+  // Call it before a call that depends on the kernel's size.
+  void note_size(Call& call, const FilePtr& file);
   void change(const CallPtr& call, Register& target, uint64_t value, std::vector<uint64_t> on_the_way = {});
   // Records how the call has ended: its changes have taken effect (0), have not (an error in `refused`), or may have.
   // `made`: the inode that its first change created. Returns false if the outcome is uncertain, or the error is
   // unexpected.
   bool end(const CallPtr& call, int error, std::initializer_list<int> refused, uint64_t made = 0);
   void seen_name(const CallPtr& call, Slot& slot, int error, uint64_t inode);
-  void seen_attributes(const CallPtr& call, const SimKernel::Stat& stat);
-  void seen_bytes(const CallPtr& call, FileHistory& file, uint64_t offset, const std::string& data);
-  TimePoint size_since(const Call& call) const;
-  void seen_end(const CallPtr& call, FileHistory& file, uint64_t end, bool ends);
   FileHistoryPtr file_of(uint64_t inode);
   std::set<uint64_t> inodes_in(size_t folder) const;
   std::string path(const Slot& slot) const;
@@ -161,24 +180,39 @@ class KernelRun {
   Task<void> do_move(Worker& worker, bool link);
   Task<void> do_rename(Worker& worker) { return do_move(worker, false); }
   Task<void> do_link(Worker& worker) { return do_move(worker, true); }
-  Task<void> do_read(Worker& worker);
   Task<void> do_fsync(Worker& worker);
   Task<void> do_chmod(Worker& worker);
 
-  // kernel_content.cc
-  struct Cells {
-    uint64_t first = 0;
-    uint64_t count = 0;
-    uint64_t end() const { return first + count; }
-    uint64_t offset() const { return first * kCellBytes; }
-    uint64_t bytes() const { return count * kCellBytes; }
+  // kernel_reads.cc
+  struct Read {
+    uint64_t offset = 0;
+    uint64_t bytes = 0;  // requested
+    bool is_mapped = false;
+    bool asked_size = false;  // with fstat
+    std::string data;
+    uint64_t end() const { return offset + data.size(); }
+    bool is_short() const { return data.size() < bytes; }
+    bool may_end_at(uint64_t size) const {
+      return data.empty() ? size <= end() : is_short() ? size == end() : size >= end();
+    }
   };
+  void seen_attributes(const CallPtr& call, const SimKernel::Stat& stat);
+  TimePoint size_since(const Call& call) const;
+  // `fits`: the sizes that would explain the result.
+  std::optional<Gap> gap_of_mapping(const Call& call, const FilePtr& file, bool asked_size,
+                                    const std::function<bool(uint64_t)>& fits);
+  std::optional<Gap> gap_of_end(const Call& call, const FilePtr& file, const Read& read);
+  bool seen_end(const Call& call, const FilePtr& file, const Read& read);
+  bool seen_bytes(const Call& call, FileHistory& file, const Read& read);
+  Task<void> do_read(Worker& worker);
+
+  // kernel_content.cc
   // Null if the file's content must not change now.
   FileHistoryPtr changeable(const FilePtr& file);
   uint64_t likely_cells(FileHistory& file);
   Cells any_cells(FileHistory& file, bool may_grow);
-  CallPtr begin_content(const Worker& worker, const FilePtr& file, const std::string& what, Cells cells,
-                        FileHistory::Way way);
+  CallPtr begin_content(const Worker& worker, const FilePtr& file, const std::string& what, const FileUse& use);
+  void spoil(FileHistory& file);
   void grow(const CallPtr& call, FileHistory& file, Cells cells);
   void may_touch(const CallPtr& call, FileHistory& file);
   void end_content(const CallPtr& call, FileHistory& file, int error, std::initializer_list<int> refused = {});
@@ -215,11 +249,14 @@ class KernelRun {
   Task<void> let_go_later(CallPtr call);
   Task<void> do_test_lock(Worker& worker, Locked what);
   Task<void> do_unlock(Worker& worker);
+  Task<void> unlock(Worker& worker, Locked what);
+  std::string check_refusal(const Call& call, const LockHistory::Wanted& asked);
   void forget_locked(Worker& worker, const FilePtr& file);
   void watch_locks();
   bool start_witness(size_t mount, Duration silence);
 
   const WorkloadOptions options_;
+  Gaps& gaps_ = *options_.gaps;
   const bool has_submounts_;
   const InotifyMode inotify_;  // with --inotify
   std::unique_ptr<Random> random_;

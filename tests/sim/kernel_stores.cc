@@ -25,7 +25,7 @@ bool shares_page(const FileHistory::Store& store, uint64_t cell) {
 
 // Whether a cell may get its previous value again. Both calls must change its page, and at least one through a mapping.
 // The other one may be a write by another mount or past the kernel's pages, because the page may have been read before
-// that write (docs/limits.md, "Known gaps").
+// that write.
 bool may_undo(const FileHistory::Store& one, const FileHistory::Store& other, uint64_t cell) {
   using enum FileHistory::Way;
   if ((one.way != kMapped && other.way != kMapped) || one.way == kNoBytes || other.way == kNoBytes) return false;
@@ -35,6 +35,12 @@ bool may_undo(const FileHistory::Store& one, const FileHistory::Store& other, ui
   // briefly see neither.
   const bool one_page = other.mount == one.mount && other.way != kDirect && one.way != kDirect;
   return shares_page(other, cell) && (one_page ? here && there : here || there);
+}
+
+// The manual promises no more for two stores, or for changes in one kernel's page.
+bool undoes_by_gap(const FileHistory::Store& one, const FileHistory::Store& other) {
+  using enum FileHistory::Way;
+  return one.way != other.way && (one.mount != other.mount || one.way == kDirect || other.way == kDirect);
 }
 }  // namespace
 
@@ -47,9 +53,12 @@ void KernelRun::may_go_back(FileHistory& file, FileHistory::Store& store) {
       if (&other != &store && may_undo(store, other, index)) others.push_back(&other);
     }
     if (others.empty()) continue;
+    const bool is_gap = std::ranges::all_of(others, [&store](auto* other) { return undoes_by_gap(store, *other); });
+    if (is_gap && gaps_.is_strict()) continue;
     Register& cell = file.cell(index);
     for (const uint64_t value : cell.possible(now())) {
-      store.older.push_back(std::make_shared<std::pair<Register*, Register::Change>>(&cell, cell.begin(value, now())));
+      const Register::Change change = is_gap ? cell.begin_return(value, now()) : cell.begin(value, now());
+      store.older.push_back(std::make_shared<std::pair<Register*, Register::Change>>(&cell, change));
       for (FileHistory::Store* other : others)
         other->older.push_back(store.older.back());
     }
@@ -78,32 +87,30 @@ Task<void> KernelRun::do_store(Worker& worker) {
   const FileHistoryPtr history = changeable(file);
   const Cells cells = history && can_map(file) ? any_cells(*history, false) : Cells();
   if (cells.count == 0) co_return;
+  const FileUse use = use_of(FileUse::Kind::kStore, worker, *history, cells);
+  if (avoids(use)) co_return;
   const uint64_t write = next_write_++;
-  const bool asks_size = random_->chance(2, 3);
-  const CallPtr call = begin_content(worker, file, fmt::format("store {}{}", write, asks_size ? " after fstat" : ""),
-                                     cells, FileHistory::Way::kMapped);
+  const bool asks_size = random_->chance(2, 3) || gaps_.avoids(Gap::kSigbusAtCachedSize);
+  const CallPtr call =
+      begin_content(worker, file, fmt::format("store {}{}", write, asks_size ? " after fstat" : ""), use);
   for (uint64_t cell = cells.first; cell < cells.end(); ++cell)
     change(call, history->cell(cell), write);
   may_touch(call, *history);
+  note_size(*call, file);
   SimKernel& vfs = *kernel(worker.mount);
-  const uint64_t put_away = SimKernel::put_away(file);
-  // Many notifications may wait for such a write. The mount then sends no notices of sizes (docs/limits.md).
-  const bool is_crowded = std::ranges::any_of(calls_, [&](const auto& other) {
-    const Call& one = *other.second;
-    return one.mount == worker.mount && one.what.starts_with("write") && now() > one.begin + std::chrono::seconds(1);
-  });
-  const int stored =
-      co_await vfs.store(file, cells.offset(), cells_of(write, cells.offset(), cells.bytes()), asks_size);
+  int stored = co_await seek_after_chmod(worker.mount, file);
+  if (stored == 0)
+    stored = co_await vfs.store(file, cells.offset(), cells_of(write, cells.offset(), cells.bytes()), asks_size);
+  call->uses.front().kind = FileUse::Kind::kUnsynced;
+  call->uses.front().trusts_fstat = false;
   int error = stored == EFAULT ? 0 : stored;
   const auto is_shorter = [&](uint64_t size) { return size < cells.end() * kCellBytes; };
-  // If the kernel may have an old mode, or is truncating the file, fstat may not update the size (docs/limits.md). Nor
-  // may it after a truncation that has undone growth, because the mount then relies on an answer.
-  const bool truncates = history->truncating.contains(worker.mount) ||
-                         (SimKernel::has_undone_growth(file) && SimKernel::put_away(file) != put_away);
-  const bool knows_size = asks_size && !history->mode_changed && !truncates && !is_crowded;
-  if (stored == EFAULT && knows_size && !history->lost && !call->may_be_old &&
-      !history->size.may_be(size_since(*call), now(), is_shorter))
-    fail(fmt::format("call {} ({}) gets SIGBUS;{}", call->number, call->what, history->size.describe()));
+  if (stored == EFAULT && history->is_known_at(call->begin) && !call->may_be_old &&
+      !history->size.may_be(call->begin, now(), is_shorter)) {
+    const std::optional<Gap> gap = gap_of_mapping(*call, file, asks_size, is_shorter);
+    if (!gap || !gaps_.excuse(*gap))
+      fail(fmt::format("call {} ({}) gets SIGBUS;{}", call->number, call->what, history->size.describe()));
+  }
   // Without fstat, the kernel may still have the size from before a truncation.
   const bool may_miss = stored == EFAULT || (!asks_size && history->size.may_be(call->begin, now(), is_shorter));
   if (error == 0 && random_->chance(1, 2)) co_await sleep_on(cluster_.kernel_node(worker.mount), some(50ms));

@@ -162,7 +162,10 @@ void LockHistory::interrupted(Attempt attempt, TimePoint now) {
   give_back(attempt, now);
   each_cell(attempts_.at(attempt).wanted, [&](std::vector<Held>& cell) {
     for (Held& held : cell) {
-      if (held.by == attempt) held.gone = std::max(now, slow_until_) + kPutBackWithin;
+      if (held.by != attempt) continue;
+      held.gone = std::max(now, slow_until_) + kPutBackWithin;
+      held.released = now;
+      held.lingers = Gap::kLockAfterSignal;
     }
   });
 }
@@ -201,6 +204,16 @@ std::vector<const LockHistory::Held*> LockHistory::in_the_way(const Wanted& want
     }
   }
   return found;
+}
+
+std::optional<Gap> LockHistory::lingering(const Wanted& wanted, TimePoint begin, TimePoint now, bool alone) const {
+  std::optional<Gap> gap;
+  for (const Held* held : in_the_way(wanted, begin, now)) {
+    const bool lingers = held->released <= begin && !held->doubtful && !held->dead;
+    if (lingers) gap = held->lingers;
+    if (!lingers && alone) return std::nullopt;
+  }
+  return gap;
 }
 
 // Returns whether `one` is part of a cycle: it waits for a lock whose owner waits for another one, and so on, until
@@ -262,12 +275,16 @@ void LockHistory::closing(uint64_t inode, uint64_t file, uint64_t process, TimeP
   });
 }
 
-void LockHistory::closed(uint64_t inode, uint64_t file, uint64_t process, TimePoint now) {
+void LockHistory::closed(uint64_t inode, uint64_t file, uint64_t process, TimePoint now, bool has_flushed) {
   each([&](const Cell& cell, Held& held) {
     if (std::get<0>(cell) != inode || (held.file != file && held.owner != process)) return;
     // An isolated mount cannot report the close: the masters keep its locks until its session ends.
     const TimePoint told = held.doubtful ? std::max(now, slow_until_) : std::max(now, after_outage_);
-    held.gone = std::min(held.gone, told + kReleasedWithin);
+    const bool is_awaited = has_flushed && held.owner == process && !held.doubtful;
+    held.gone = std::min(held.gone, is_awaited ? told : told + kReleasedWithin);
+    if (is_awaited || held.released != kNever) return;
+    held.released = now;
+    held.lingers = held.owner == file ? Gap::kLockAfterClose : Gap::kIgnoredClose;
   });
 }
 

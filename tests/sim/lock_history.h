@@ -13,11 +13,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
 
 #include "common/runtime/clock.h"
+#include "tests/support/gap.h"
 
 namespace cairn {
 
@@ -51,7 +53,7 @@ class LockHistory {
   // An open file is being closed, or was closed. `process`: this also releases all POSIX locks of the process on the
   // inode.
   void closing(uint64_t inode, uint64_t file, uint64_t process, TimePoint now);
-  void closed(uint64_t inode, uint64_t file, uint64_t process, TimePoint now);
+  void closed(uint64_t inode, uint64_t file, uint64_t process, TimePoint now, bool has_flushed = false);
 
   // The mount's session may end from now on, until well().
   void doubt(size_t mount, TimePoint now, TimePoint well);
@@ -75,6 +77,9 @@ class LockHistory {
   // All calls that are still pending began after `horizon`.
   void forget_before(TimePoint horizon);
   bool any(uint64_t inode) const;
+  // A lock may remain for a moment after the call that ends it. Returns the gap through which such a lock may be in the
+  // way of a call that began at `begin`. With `alone`, only if no other lock can be in its way.
+  std::optional<Gap> lingering(const Wanted& wanted, TimePoint begin, TimePoint now, bool alone) const;
 
  private:
   struct Held {  // the lock of one cell
@@ -92,6 +97,8 @@ class LockHistory {
     bool lost = false;            // it has ended, and another owner has got the lock
     bool told = false;            // an error has reported the loss
     bool dead = false;            // its machine has crashed
+    TimePoint released = kNever;  // its program has no lock from here on,
+    Gap lingers = {};             // and only this gap keeps it
 
     bool sure() const { return had != kNever && given_up == kNever && !doubtful; }
   };

@@ -11,10 +11,12 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 
 #include "common/runtime/clock.h"
+#include "tests/sim/gaps.h"
 
 namespace cairn {
 
@@ -90,6 +92,8 @@ struct WorkloadOptions {
   Duration bound{};                             // with kernels: limit for each call; zero: allows for faults
   std::function<void(std::string_view)> story;  // receives a line for each operation and fault
   bool events = false;                          // and for each event of the simulator
+  // Of one seed, which is strict if they are. Shared by the run and its caller.
+  std::shared_ptr<Gaps> gaps = std::make_shared<Gaps>();
 };
 
 struct RunResult {
@@ -106,6 +110,10 @@ struct RunResult {
   Duration simulated{};
   Duration longest{};  // the longest operation
   std::map<std::string, uint64_t> counts;  // of things that only one kind of run has; printed as sums over all seeds
+
+  // These count by kind. `what` is a line for people, whose first words name the kind: "mount1 write file7 at 0".
+  void count_call(std::string_view what);
+  void count_fault(std::string_view kind, uint64_t times = 1);
 };
 
 RunResult run_seed(uint64_t seed, const WorkloadOptions& options);

@@ -1,10 +1,13 @@
 // cairn_sim runs the random workload for a number of seeds, and prints one line per seed. Exits with status 1 if one
-// failed.
+// failed, or if too many needed an excuse.
 #include <chrono>
 #include <cstdio>
 #include <fmt/core.h>
 #include <map>
+#include <memory>
+#include <set>
 #include <string>
+#include <vector>
 
 #include <CLI/CLI.hpp>
 
@@ -47,6 +50,7 @@ struct Arguments {
   bool restarts = false;
   bool elections = false;
   bool hard = false;
+  bool strict = false;
   double bound = 0;
 };
 
@@ -54,26 +58,40 @@ double seconds(Duration duration) {
   return std::chrono::duration<double>(duration).count();
 }
 
-bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& options,
-             std::map<std::string, uint64_t>& counts) {
-  auto run_workload = arguments.survival   ? survival::run_survival_seed
-                      : arguments.recovery ? recovery::run_recovery_seed
-                      : arguments.silence  ? silence::run_silence_seed
-                      : arguments.fill     ? run_fill_seed
-                      : arguments.mirror   ? mirror::run_mirror_seed
-                      : arguments.rules    ? rule_sim::run_rules_seed
-                      : arguments.trees    ? run_tree_seed
-                      : arguments.kernel   ? run_kernel_seed
-                                           : run_seed;
-  if (arguments.has_operator) run_workload = survival::run_operator_seed;
-  RunResult result = run_workload(seed, options);
+struct Mode {
+  RunResult (*run)(uint64_t seed, const WorkloadOptions& options);
+  double exact_percent_min = 0;  // of a seed's reads, on average; 0: the mode checks all of them exactly
+};
+
+Mode mode_of(const Arguments& arguments) {
+  if (arguments.has_operator) return {survival::run_operator_seed};
+  if (arguments.survival) return {survival::run_survival_seed};
+  if (arguments.recovery) return {recovery::run_recovery_seed, 90};
+  if (arguments.silence) return {silence::run_silence_seed, 85};
+  if (arguments.fill) return {run_fill_seed};
+  if (arguments.mirror) return {mirror::run_mirror_seed};
+  if (arguments.rules) return {rule_sim::run_rules_seed, 70};
+  if (arguments.trees) return {run_tree_seed};
+  if (arguments.kernel) return {run_kernel_seed, 65};
+  return {run_seed};
+}
+
+// `again`: the command that repeats a seed, without its number.
+bool run_one(uint64_t seed, const Arguments& arguments, WorkloadOptions options, const std::string& again,
+             std::map<std::string, uint64_t>& counts, GapTotals& totals) {
+  const auto run_workload = [&] {
+    options.gaps = std::make_shared<Gaps>(arguments.strict);
+    return mode_of(arguments).run(seed, options);
+  };
+  RunResult result = run_workload();
+  totals.add(*options.gaps);
   for (const auto& [name, count] : result.counts)
     counts[name] += count;
   if (arguments.twice && result.failure.empty()) {
-    RunResult again = run_workload(seed, options);
-    if (again.trace_hash != result.trace_hash || again.events != result.events)
+    const RunResult second = run_workload();
+    if (second.trace_hash != result.trace_hash || second.events != result.events)
       result.failure = fmt::format("the second run had another trace: {} events, {:016x}, and {} events, {:016x}",
-                                   result.events, result.trace_hash, again.events, again.trace_hash);
+                                   result.events, result.trace_hash, second.events, second.trace_hash);
   }
   bool ok = result.failure.empty();
   if (!ok || !arguments.quiet) {
@@ -85,37 +103,25 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
         result.faults, result.errors, seconds(result.longest), seconds(result.simulated), result.events,
         result.trace_hash);
   }
-  if (!ok && arguments.survival) {
-    fmt::print("  {}\n  again: cairn_sim --survival {}--seed {} --masters {} --steps {} --story\n", result.failure,
-               arguments.has_operator ? "--operator " : "", seed, result.masters, options.operations);
-  } else if (!ok && arguments.recovery) {
-    fmt::print("  {}\n  again: cairn_sim --recovery --seed {} --steps {} --story\n", result.failure, seed,
-               options.operations);
-  } else if (!ok && arguments.mirror) {
-    fmt::print("  {}\n  again: cairn_sim --mirror --seed {} --masters {} --steps {} --faults {} --story\n",
-               result.failure, seed, options.masters, options.operations, arguments.faults);
-  } else if (!ok) {
-    fmt::print("  {}\n  again: cairn_sim {}{}{}{}--seed {} --masters {} --steps {} --faults {} --story\n",
-               result.failure,
-               arguments.kernel    ? "--kernel "
-               : arguments.silence ? "--silence "
-               : arguments.fill    ? "--fill "
-               : arguments.rules   ? "--trees --rules "
-               : arguments.trees   ? "--trees "
-               : arguments.copies  ? "--copies "
-                                   : "",
-               arguments.names        ? "--names "
-               : arguments.sync_names ? "--sync-names "
-                                      : "",
-               std::string(arguments.restarts ? "--restarts " : "") + (arguments.elections ? "--elections " : "") +
-                   (arguments.hard ? "--hard " : ""),
-               arguments.inotify   ? "--inotify "
-               : arguments.changes ? "--changes "
-                                   : "",
-               seed, result.masters, options.operations, fault_names(options.faults));
+  if (!ok) {
+    fmt::print("  {}\n", result.failure);
+    if (const std::string refused = options.gaps->refused(); !refused.empty())
+      fmt::print("  refused excuses: {}\n", refused);
+    fmt::print("  again: {} --seed {} --story\n", again, seed);
   }
   std::fflush(stdout);
   return ok;
+}
+
+std::string command_for_one_seed(const CLI::App& app) {
+  const std::set<std::string> left_out = {"--seed", "--count", "--quiet", "--story"};
+  std::string command = "cairn_sim";
+  for (const CLI::Option* option : app.get_options()) {
+    if (option->count() == 0 || left_out.contains(option->get_name())) continue;
+    command += " " + option->get_name();
+    if (option->get_expected_min() > 0) command += " " + option->results().back();
+  }
+  return command;
 }
 
 int run(int argc, char** argv) {
@@ -159,6 +165,7 @@ int run(int argc, char** argv) {
   app.add_flag("--changes", arguments.changes, "Keep a list of changes, and compare it with the tree");
   app.add_flag("--inotify", arguments.inotify, "With --kernel: like --changes, and mounts replay them as events");
   app.add_flag("--copies", arguments.copies, "Also copy files to one another, without moving data");
+  app.add_flag("--strict", arguments.strict, "Programs avoid the known gaps, and no wrong result is excused");
   app.add_flag("--story", arguments.story, "Print each operation and fault, and what the programs log");
   app.add_flag("--trace", arguments.events, "Print each event of the simulator");
   app.add_flag("--twice", arguments.twice, "Run each seed twice; both must have the same trace");
@@ -190,12 +197,19 @@ int run(int argc, char** argv) {
   }
   uint64_t failed = 0;
   std::map<std::string, uint64_t> counts;
+  GapTotals totals(static_cast<double>(arguments.steps) / WorkloadOptions{}.operations,
+                   mode_of(arguments).exact_percent_min);
+  const std::string again = command_for_one_seed(app);
   for (uint64_t i = 0; i < arguments.count; ++i)
-    failed += run_one(arguments.seed + i, arguments, options, counts) ? 0 : 1;
+    failed += run_one(arguments.seed + i, arguments, options, again, counts, totals) ? 0 : 1;
   for (const auto& [name, count] : counts)
     fmt::print("{:9} {}\n", count, name);
+  fmt::print("{}", totals.text());
+  const std::vector<std::string> violations = totals.violations();
+  for (const std::string& violation : violations)
+    fmt::print("FAILED: {}\n", violation);
   fmt::print("{} seeds, {} failed\n", arguments.count, failed);
-  return failed == 0 ? 0 : 1;
+  return failed == 0 && violations.empty() ? 0 : 1;
 }
 
 }  // namespace

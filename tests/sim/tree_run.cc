@@ -168,7 +168,7 @@ class TreeRun {
       done = co_await writer.step(fs);
       tell(fmt::format("{} {}: {}", writer.name(), writer.last_call(), done ? "ok" : done.error().message()));
       result_.longest = std::max(result_.longest, simulator().now() - began);
-      ++result_.operations;
+      result_.count_call(writer.last_call());
       if (done.failed_with(ErrorCode::kQuota)) ++result_.errors;
       if (done.failed_with(ErrorCode::kQuota)) done = {};
     }
@@ -227,7 +227,6 @@ class TreeRun {
   // ---------------------------------------------------------------- faults
 
   void make_fault() {
-    ++result_.faults;
     const size_t mount = 1 + random_->below(kWritingMounts);
     const size_t master = cluster_.leading_master().value_or(0);
     const size_t server = random_->below(cluster_.servers());
@@ -235,23 +234,28 @@ class TreeRun {
     const Crash crash = random_->chance(1, 2) ? Crash::kPower : Crash::kProcess;
     switch (random_->below(6)) {
       case 0:
+        result_.count_fault("a master dies");
         tell(fmt::format("master {} dies", master));
         cluster_.master(master).crash(crash);
         simulator().run_for(time);
         return cluster_.start_master(master);
       case 1:
+        result_.count_fault("a chunkserver dies");
         tell(fmt::format("chunkserver {} dies", server));
         cluster_.server(server).crash(crash);
         simulator().run_for(time);
         cluster_.start_server(server);
         return simulator().run_for(seconds(2));
       case 2:
+        result_.count_fault("a master stops");
         tell(fmt::format("master {} is stopped", master));
         return stop_for(cluster_.master(master), time);
       case 3:
+        result_.count_fault("a mount stops");
         tell(fmt::format("mount {} is stopped", mount));
         return stop_for(cluster_.mount_node(mount), time);
       case 4:
+        result_.count_fault("a mount loses its connection");
         tell(fmt::format("mount {} loses its connection", mount));
         return simulator().reset_connections(cluster_.mount_node(mount), cluster_.master(master));
       default:
@@ -282,6 +286,7 @@ class TreeRun {
 
   void lose_mount(size_t mount) {
     const bool hangs = random_->chance(1, 2);
+    result_.count_fault(hangs ? "a mount hangs" : "a mount dies");
     tell(fmt::format("mount {} {}", mount, hangs ? "hangs until its session has lapsed" : "dies"));
     for (Program& program : programs_) {
       if (program.mount == mount && program.running) program.doubtful = std::min(program.doubtful, ++order_);

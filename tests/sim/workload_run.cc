@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include "tests/sim/change_follower.h"
@@ -85,13 +86,30 @@ RunResult run_seed(uint64_t seed, const WorkloadOptions& options) {
 
 WorkloadRun::Running::Running(WorkloadRun& run, std::string what)
     : run_(run), number_(run.next_running_++), begin_(run.cluster_.simulator().now()) {
+  run.result_.count_call(what);
   run.running_[number_] = {std::move(what), begin_};
-  ++run.result_.operations;
 }
 
 WorkloadRun::Running::~Running() {
   run_.result_.longest = std::max(run_.result_.longest, run_.cluster_.simulator().now() - begin_);
   run_.running_.erase(number_);
+}
+
+void RunResult::count_call(std::string_view what) {
+  ++operations;
+  std::string kind;
+  for (const auto piece : std::views::split(what, ' ')) {
+    const std::string_view word(piece);
+    const bool is_argument = word.find_first_of("0123456789/") != word.npos || word == "inode" || word == "file";
+    if (is_argument && !kind.empty()) break;
+    if (!is_argument) kind += fmt::format(" {}", word);
+  }
+  ++counts["call:" + kind];
+}
+
+void RunResult::count_fault(std::string_view kind, uint64_t times) {
+  faults += times;
+  counts[fmt::format("fault: {}", kind)] += times;
 }
 
 WorkloadRun::WorkloadRun(uint64_t seed, const WorkloadOptions& options)
@@ -237,7 +255,7 @@ RunResult WorkloadRun::run() {
   std::string failure = at_end();
   result_.failure = failure_.empty() ? failure : failure_;
   for (const auto& [kind, count] : faults_.outages().counts())
-    result_.faults += count;
+    result_.count_fault(fault_names(kind), count);
   result_.trace_hash = cluster_.simulator().trace_hash();
   result_.masters = cluster_.wanted_masters().size();
   result_.events = cluster_.simulator().events();

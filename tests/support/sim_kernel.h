@@ -33,6 +33,7 @@
 #include "common/runtime/world.h"
 #include "fs/fuse/kernel_device.h"
 #include "fs/fuse/replay/replayer.h"
+#include "tests/support/gap.h"
 #include "tests/support/sim_lock.h"
 
 namespace cairn {
@@ -65,8 +66,8 @@ struct SimKernelSettings {
   uint64_t late_one_in = 50;
   // Simulates memory pressure: once in this many path lookups, the cached entry is gone. 0: never.
   uint64_t evicts_one_in = 200;
-  // Called when the kernel itself discards a file's newer bytes or size, in a case that docs/limits.md names.
-  std::function<void(uint64_t inode)> on_known_gap;
+  // Called when the kernel itself discards a file's newer bytes or size, through a known gap.
+  std::function<void(Gap, uint64_t inode)> on_known_gap = [](Gap, uint64_t) {};
   // Linux reports this at the next fsync, which the model does not.
   std::function<void()> on_failed_write_back;
   // Receives one line per request, reply and notification, for people.
@@ -111,6 +112,7 @@ class SimKernel final : public KernelDevice {
   };
   Task<Sys<Stat>> stat(std::string path);
   Task<Sys<Stat>> fstat(FilePtr file);
+  Task<int> seek_end(FilePtr file);  // lseek(SEEK_END), only for its effect on the kernel's size
   Task<Sys<FilePtr>> open(std::string path, int flags, uint32_t mode = 0644);
   // O_PATH: refers to the inode without opening it, as long as the pointer exists. The next calls go through
   // /proc/self/fd.

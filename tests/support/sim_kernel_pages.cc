@@ -76,7 +76,7 @@ Task<void> SimKernel::clear_tail(InodePtr inode, uint64_t size, uint64_t end) {
   const uint64_t before = inode->size;
   co_await truncate_pages(inode, size, end);
   // A notice has raised the size while a READ held the page, so the zeros are inside the file.
-  if (inode->size > before && settings_.on_known_gap) settings_.on_known_gap(inode->number);
+  if (inode->size > before) settings_.on_known_gap(Gap::kZerosInTail, inode->number);
 }
 
 // invalidate_inode_pages2_range(): in ascending order, in a single pass.
@@ -122,7 +122,7 @@ void SimKernel::read_pages(FilePtr file, uint64_t first, uint64_t last) {
         std::ranges::copy(part, page->data.begin());
         std::fill(page->data.begin() + static_cast<ptrdiff_t>(part.size()), page->data.end(), '\0');
         page->up_to_date = true;
-        if (will_be_cleared(*inode, page->index, part) && settings_.on_known_gap) settings_.on_known_gap(inode->number);
+        if (will_be_cleared(*inode, page->index, part)) settings_.on_known_gap(Gap::kZerosAfterPunch, inode->number);
       }
       unlock_page(*inode, *page);
     }
@@ -131,8 +131,8 @@ void SimKernel::read_pages(FilePtr file, uint64_t first, uint64_t last) {
     if (error == 0 && body.size() < size && inode->version <= version && end < inode->size && !inode->size_unstable) {
       inode->version = ++version_;
       inode->size = end;
-      if (inode->truncating_opens > 0 && body.empty() && end > 0 && settings_.on_known_gap)
-        settings_.on_known_gap(inode->number);
+      if (inode->truncating_opens > 0 && body.empty() && end > 0)
+        settings_.on_known_gap(Gap::kSizeInTruncatingOpen, inode->number);
     }
   };
   fuse_in_header head{
@@ -360,7 +360,7 @@ Task<int> SimKernel::write_back(InodePtr inode, PagePtr page) {
   if (!file || at >= inode->size) co_return 0;
   if (settings_.clears_tail && inode->size - at < kSimPageBytes) {
     std::fill(page->data.begin() + static_cast<ptrdiff_t>(inode->size - at), page->data.end(), '\0');
-    if (page->written_past_end && settings_.on_known_gap) settings_.on_known_gap(inode->number);
+    if (page->written_past_end) settings_.on_known_gap(Gap::kWriteBecomesZeros, inode->number);
   }
   page->write_back = true;
   ++file->write_backs;

@@ -44,7 +44,7 @@ Task<int> SimKernel::set_locked(InodePtr inode, fuse_setattr_in what, uint32_t l
     inode->growth_undone = truncates && inode->grown_to > inode->size;
     if (!inode->directory() && before != out.attr.size) {
       const bool is_read_since = !had_last_page && before < out.attr.size && inode->pages.contains(sim_page_of(before));
-      if (is_read_since && settings_.clears_tail && settings_.on_known_gap) settings_.on_known_gap(inode->number);
+      if (is_read_since && settings_.clears_tail) settings_.on_known_gap(Gap::kZerosInTail, inode->number);
       co_await clear_tail(inode, before, out.attr.size);
       co_await truncate_pages(inode, out.attr.size);
       co_await drop_pages(inode, 0, UINT64_MAX);
@@ -120,10 +120,18 @@ Task<int> SimKernel::truncate_in_open(FilePtr file) {
   co_await truncate_pages(inode, 0);
   const RwLock::Hold lock = co_await RwLock::exclusive(inode->lock);
   const bool hides_growth = inode->size != 0 && world_.clock().now() < inode->attributes_until;
-  if (hides_growth && settings_.on_known_gap) settings_.on_known_gap(inode->number);
+  if (hides_growth) settings_.on_known_gap(Gap::kEmptyAfterTruncatingOpen, inode->number);
   inode->growth_undone = std::exchange(inode->size, 0) > 0 || inode->grown_to > 0;
   co_await truncate_pages(inode, 0);
   co_return 0;
+}
+
+// fuse_file_llseek()
+Task<int> SimKernel::seek_end(FilePtr file) {
+  co_await pause();
+  const RwLock::Hold lock = co_await RwLock::exclusive(file->inode->lock);
+  const Sys<Stat> known = co_await get_attributes(file->inode, FUSE_GETATTR_FH);
+  co_return known.error;
 }
 
 // ---- ranges

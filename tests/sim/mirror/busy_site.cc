@@ -68,7 +68,9 @@ Task<void> BusySite::write(std::shared_ptr<TreeChanger> writer) {
     Task<std::string> step = changes_settings && random_->chance(1, 10) ? writer->change_settings() : writer->step();
     const std::string done = co_await std::move(step);
     record_.tell(name() + " " + done);
-    ++record_.result().operations;
+    const size_t colon = done.find(": ");
+    const std::string call = colon == std::string::npos ? done : done.substr(colon + 2);
+    record_.result().count_call(call.substr(0, call.find_first_of(", ")));
     co_await sleep_on(cluster().mount_node(SiteFaults::kWritingMount), 1ms * random_->below(50));
   }
   co_await writer->close_file();

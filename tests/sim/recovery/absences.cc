@@ -57,7 +57,7 @@ void Absences::take_newest(Data data) {
 void Absences::stop_server(size_t server) {
   scene_.look();
   scene_.record.tell(fmt::format("server{} leaves", server));
-  ++scene_.record.result().faults;
+  scene_.record.result().count_fault("a chunkserver leaves");
   scene_.cluster.server(server).crash(scene_.random->chance(1, 2) ? Crash::kPower : Crash::kProcess);
   scene_.look();
 }
@@ -65,7 +65,7 @@ void Absences::stop_server(size_t server) {
 void Absences::pull_disk(size_t server, size_t disk) {
   scene_.look();
   scene_.record.tell(fmt::format("disk {} of server{} leaves", disk, server));
-  ++scene_.record.result().faults;
+  scene_.record.result().count_fault("a disk leaves");
   pulled_[server] = disk;
   scene_.cluster.set_disk_lost(server, disk, true);
   wait_for_stores();

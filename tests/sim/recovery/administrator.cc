@@ -10,6 +10,7 @@ namespace cairn::recovery {
 
 namespace {
 constexpr Duration kPatience = 120s;
+constexpr Duration kPartsCountWithin = 10s;  // after their disk's return
 constexpr size_t kRecoveriesMax = 2;
 }  // namespace
 
@@ -22,6 +23,7 @@ void Administrator::make_dump() {
 
 void Administrator::restart_master() {
   scene_.record.tell("the master restarts");
+  scene_.record.result().count_fault("the master restarts");
   scene_.cluster.master().crash(scene_.random->chance(1, 2) ? Crash::kPower : Crash::kProcess);
   scene_.start_master();
 }
@@ -75,6 +77,7 @@ Result<RescueResult> Administrator::restore(bool is_rescue) {
 void Administrator::recover(bool prefers_rescue) {
   RunRecord& record = scene_.record;
   record.tell("the master is lost");
+  record.result().count_fault("the master is lost");
   scene_.cluster.wipe_master(0);
   if (scene_.goals.node().running()) scene_.goals.node().crash(Crash::kProcess);
   RestoredMetadata restored{.is_rescue = prefers_rescue, .lost_ns = scene_.wall_ns()};
@@ -152,6 +155,10 @@ void Administrator::wait_until_registered() {
 }
 
 void Administrator::accept() {
+  if (scene_.record.ok() && scene_.judge.lacks_parts(scene_.machine()) && scene_.gaps.avoids(Gap::kLateParts)) {
+    absences_.return_all();
+    scene_.pass(kPartsCountWithin);
+  }
   const TimePoint end = scene_.simulator().now() + 4 * kPatience;
   while (scene_.record.ok()) {
     users_.delete_returned_snapshots();

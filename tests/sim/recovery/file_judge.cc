@@ -58,6 +58,12 @@ const FileState* last_change(const JudgedFile& file) {
 
 }  // namespace
 
+const char* name_of(Cause cause) {
+  constexpr std::array kCauses = {"create", "write",  "unsynced write", "truncate",
+                                  "clone",  "delete", "failure",        "read"};
+  return kCauses.at(std::to_underlying(cause));
+}
+
 // ---------------------------------------------------------------- the users' changes
 
 void FileJudge::create(InodeId inode, std::string path, FileState state) {
@@ -76,6 +82,7 @@ void FileJudge::freeze(InodeId inode, std::string path, InodeId source, FileStat
   add_state(inode, std::move(state));
   file.is_mixed = !original.is_known();
   file.due = original.due;
+  file.needs_late_parts = original.needs_late_parts;
   file.was_read = original.was_read;
 }
 
@@ -92,9 +99,9 @@ void FileJudge::add_state(InodeId inode, FileState state) {
   if (cuts && !state.content.empty()) file.cut = std::min(file.cut, state.content.size());
   if (state.cause == Cause::kTruncate && !state.content.empty() && !file.content().empty())
     file.cut = std::min(file.cut, file.content().size());
-  // limits.md: that data can appear in a new hole.
-  if (file.has_tail && std::ranges::count(state.content | std::views::drop(file.content().size()), 0) > 0)
-    file.is_mixed = true;
+  const bool adds_hole =
+      file.has_tail && std::ranges::count(state.content | std::views::drop(file.content().size()), 0) > 0;
+  if (adds_hole && gaps_.excuse(Gap::kOldDataInHole)) file.is_mixed = true;
   if (state.cause == Cause::kFailure) {
     file.is_mixed = true;
     if (state.content.size() < file.content().size()) file.due.reset();
@@ -102,12 +109,14 @@ void FileJudge::add_state(InodeId inode, FileState state) {
     if (state.content.empty()) file.is_mixed = file.has_tail = false;
     file.is_settled = file.was_read = true;
     file.due = state.data();
+    file.needs_late_parts = false;
   }
   file.states.push_back(std::move(state));
 }
 
 void FileJudge::share_loss(InodeId clone, InodeId source) {
   if (!files_.at(source).due) files_.at(clone).due.reset();
+  files_.at(clone).needs_late_parts = files_.at(source).needs_late_parts;
 }
 
 void FileJudge::close(InodeId inode, int64_t now_ns) {
@@ -223,7 +232,6 @@ void FileJudge::expect_rescue(InodeId inode, const JudgedFile& file, const Resto
   while (written->cause == Cause::kTruncate && !written->content.empty())
     cells = std::min(cells, (--written)->content.size());
   if (written->cause != Cause::kWrite) return;
-  // limits.md: writes past an earlier truncation.
   const bool was_open = std::ranges::any_of(file.states, [&](const FileState& state) {
     return state.begun_ns <= restored.as_of_ns && state.closed_ns >= restored.as_of_ns - kSealedWithinNs;
   });
@@ -233,22 +241,27 @@ void FileJudge::expect_rescue(InodeId inode, const JudgedFile& file, const Resto
            next.begun_ns <= restored.as_of_ns;
   };
   const bool stayed_open = std::ranges::adjacent_find(file.states, cuts_open_chunk) != file.states.end();
-  if (was_open || stayed_open || !disks_.has_copy(last->data())) cells = std::min(cells, file.cut);
+  const bool may_end_at_cut = was_open || stayed_open || !disks_.has_copy(last->data());
+  const size_t uncut_cells = may_end_at_cut ? std::min(cells, file.cut) : cells;
   const bool is_in_backup = !was_missed && written->ended_ns <= restored.as_of_ns;
-  rescued_.push_back({inode, static_cast<size_t>(written - file.states.data()), cells, is_in_backup});
+  rescued_.push_back({inode, static_cast<size_t>(written - file.states.data()), cells, uncut_cells, is_in_backup});
 }
 
 void FileJudge::check_rescued(const std::map<InodeId, Content>& read) {
   for (const Rescued& rescued : std::exchange(rescued_, {})) {
-    // limits.md: a copy that was missing at the backup. The file must be readable at the end.
-    if (rescued.is_in_backup && !read.contains(rescued.inode) && files_.at(rescued.inode).due) continue;
-    const auto has_data = [&](const auto& found) {
+    // Such a file must be readable at the end.
+    const bool counts_as_lost = rescued.is_in_backup && !read.contains(rescued.inode) && files_.at(rescued.inode).due;
+    if (counts_as_lost && gaps_.excuse(Gap::kLateDiskCountsAsLost)) continue;
+    const auto has_data = [&](const auto& found, size_t cells) {
       if (found.first != rescued.inode && !is_set_aside(files_.at(found.first).path, rescued.inode)) return false;
       return std::ranges::any_of(files_.at(rescued.inode).states | std::views::drop(rescued.state), [&](auto& state) {
-        return state.cause != Cause::kRead && equal_cells(state.content, found.second) >= rescued.cells;
+        return state.cause != Cause::kRead && equal_cells(state.content, found.second) >= cells;
       });
     };
-    if (std::ranges::none_of(read, has_data))
+    const auto is_found = [&](size_t cells) {
+      return std::ranges::any_of(read, [&](const auto& found) { return has_data(found, cells); });
+    };
+    if (!is_found(rescued.cells) && !(is_found(rescued.uncut_cells) && gaps_.excuse(Gap::kWritesPastTruncation)))
       record_.fail("the rescue has not found the last write of " + describe(rescued.inode));
     record_.count("files whose last write a rescue had to find");
   }
@@ -258,36 +271,49 @@ void FileJudge::accept(const Machine& machine) {
   for (const auto& [inode, data] : kept_) {
     const JudgedFile& file = files_.at(inode);
     if (!file.exists || !file.is_known() || file.states.back().chunk != data.chunk) continue;
-    if (was_bumped(data.chunk) || bumped_.contains(data.chunk)) continue;
-    if (!disks_.has_copy(data)) continue;  // limits.md: parts do not show whether they have later writes
     // A late replica may have become the chunk since the last read.
     const ChunkRecord chunk = machine.chunk_uncached(data.chunk).value_or(ChunkRecord());
-    if (chunk.shared) continue;  // limits.md: the older copy was cloned
     const bool is_in_use = disks_.serve_version(disks_.all(), data, chunk.version);
-    if (file.was_read && !is_in_use && disks_.serve(disks_.present(), data))
+    if (!file.was_read || is_in_use || !disks_.serve(disks_.present(), data)) continue;
+    // The older copy was written, recovered or cloned. Or parts do not show whether they have later writes.
+    const bool may_give_up =
+        was_bumped(data.chunk) || bumped_.contains(data.chunk) || chunk.shared || !disks_.has_copy(data);
+    if (!may_give_up || !gaps_.excuse(Gap::kNewerDataGivenUp))
       record_.fail("the acceptance has given up newer data on a running chunkserver: " + describe(inode));
   }
+  is_accepted_ = true;
   kept_.clear();
   adopted_.clear();
-  // Late parts count only before the acceptance. A lost chunk can be cloned, and a short one read from its first part.
   for (auto& [inode, file] : files_) {
-    if (!file.due || disks_.has_copy(*file.due)) continue;
-    const Result<ChunkRecord> chunk = machine.chunk_uncached(file.due->chunk);
-    if (!file.was_read || (chunk && !chunk->redundancy().is_readable())) file.due.reset();
+    file.needs_late_parts = lacks_parts(file, machine);
+    // A file that was deleted or truncated returns only with the data that the disks still have.
+    if (file.needs_late_parts && !disks_.hold(disks_.all(), *file.due)) file.due.reset();
   }
+}
+
+// A lost chunk can be cloned, and a short one read from its first part.
+bool FileJudge::lacks_parts(const JudgedFile& file, const Machine& machine) const {
+  if (!file.due || !file.due->chunk || disks_.has_copy(*file.due)) return false;
+  const Result<ChunkRecord> chunk = machine.chunk_uncached(file.due->chunk);
+  return !file.was_read || (chunk && !chunk->redundancy().is_readable());
+}
+
+bool FileJudge::lacks_parts(const Machine& machine) const {
+  return std::ranges::any_of(files_ | std::views::values,
+                             [&](const JudgedFile& file) { return file.exists && lacks_parts(file, machine); });
 }
 
 // ---------------------------------------------------------------- checks
 
-// A state can return with another size. Its cells past a cut may be missing.
-bool FileJudge::may_show(const JudgedFile& file, const Content& content) const {
+// A state can return with another size. Its cells past `cut` may be missing.
+bool FileJudge::may_show(const JudgedFile& file, const Content& content, size_t cut) const {
   const auto size_of = [](const FileState& state) { return state.content.size(); };
   const auto [shortest, longest] = std::ranges::minmax(since_oldest(file) | std::views::transform(size_of));
   if (content.size() < shortest || content.size() > longest) return false;
   return std::ranges::any_of(file.states, [&](const FileState& state) {
     const size_t equal = std::min(content.size(), equal_cells(state.content, content));
     const bool rest_is_zeros = std::ranges::all_of(content | std::views::drop(equal), [](Stamp s) { return s == 0; });
-    return state.may_return && rest_is_zeros && equal >= std::min(content.size(), file.cut);
+    return state.may_return && rest_is_zeros && equal >= std::min(content.size(), cut);
   });
 }
 
@@ -319,11 +345,13 @@ bool FileJudge::has_lost_writes(Data data) const {
 
 void FileJudge::check_read(InodeId inode, const Content& content, const FileChunk& chunk, int64_t now_ns) {
   JudgedFile& file = files_.at(inode);
-  const bool is_right = file.is_mixed     ? has_own_cells(file, content)
-                        : file.is_settled ? content == file.content()
-                                          : may_show(file, content);
+  const bool is_right = file.is_mixed ? has_own_cells(file, content)
+                        : file.is_settled
+                            ? content == file.content()
+                            : may_show(file, content, SIZE_MAX) ||
+                                  (may_show(file, content, file.cut) && gaps_.excuse(Gap::kWritesPastTruncation));
   if (!is_right) return record_.fail(fmt::format("a read gives {} for {}", text_of(content), describe(inode)));
-  record_.count(file.is_mixed ? "reads that are judged cell by cell" : "reads that are judged as a whole");
+  gaps_.count_read(!file.is_mixed);
   file.was_read = true;
   file.version = chunk.chunk.version;
   const auto is_longer = [&](const DiskContents::Piece& piece) {
@@ -356,21 +384,25 @@ void FileJudge::check_unreadable(InodeId inode) {
                                std::ranges::any_of(disks_.pieces_of(file.due->chunk), [this](const auto& piece) {
                                  return !disks_.present().contains(piece.disk);
                                });
-  if (!needs_lost_disk) record_.fail("the file stays lost: " + describe(inode));
+  if (!needs_lost_disk && !(file.needs_late_parts && gaps_.excuse(Gap::kLateParts)))
+    record_.fail("the file stays lost: " + describe(inode));
 }
 
 void FileJudge::check_disks() {
   for (const auto& [inode, data] : kept_) {
-    // limits.md: the older copy was written or recovered.
-    if (!adopted_.contains(inode) && (was_bumped(data.chunk) || bumped_.contains(data.chunk))) continue;
-    // limits.md: a lost snapshot or clone, whose chunk only a deleted file still had in the restored metadata.
+    if (disks_.hold(disks_.all(), data)) continue;
+    const bool is_overtaken = !adopted_.contains(inode) && (was_bumped(data.chunk) || bumped_.contains(data.chunk));
+    if (is_overtaken && gaps_.excuse(Gap::kNewerDataGivenUp)) continue;
+    // A lost snapshot or clone, whose chunk only a deleted file still had in the restored metadata.
     const auto was_deleted_with_chunk = [&data](const JudgedFile& other) {
       return !other.exists && other.states.back().cause == Cause::kDelete && has_chunk(other, data.chunk);
     };
     const FileState* last = last_change(files_.at(inode));
     const bool may_be_lost = !files_.at(inode).exists || (last != nullptr && last->era == era_);  // before restore()
-    if (may_be_lost && std::ranges::any_of(files_ | std::views::values, was_deleted_with_chunk)) continue;
-    if (!disks_.hold(disks_.all(), data)) record_.fail("the newest data was deleted: " + describe(inode));
+    if (may_be_lost && std::ranges::any_of(files_ | std::views::values, was_deleted_with_chunk) &&
+        gaps_.excuse(Gap::kSharedDataDeleted))
+      continue;
+    record_.fail("the newest data was deleted: " + describe(inode));
   }
   // A late replica replaces a chunk that has no copy.
   for (auto& [inode, file] : files_) {
@@ -381,14 +413,12 @@ void FileJudge::check_disks() {
 }
 
 std::string FileJudge::describe(InodeId inode) const {
-  constexpr std::array kCauses = {"create", "write",  "unsynced write", "truncate",
-                                  "clone",  "delete", "failure",        "read"};
   const JudgedFile& file = files_.at(inode);
   std::string text = fmt::format("{} (inode {})", file.path, inode.value);
   std::set<ChunkId> chunks;
   for (const FileState& state : since_oldest(file)) {
-    text += fmt::format("\n    era {}: {} {} in chunk {}{}", state.era, kCauses.at(std::to_underlying(state.cause)),
-                        text_of(state.content), to_string(state.chunk), state.may_return ? ", may return" : "");
+    text += fmt::format("\n    era {}: {} {} in chunk {}{}", state.era, name_of(state.cause), text_of(state.content),
+                        to_string(state.chunk), state.may_return ? ", may return" : "");
     if (state.chunk) chunks.insert(state.chunk);
   }
   for (const ChunkId chunk : chunks)

@@ -1,5 +1,5 @@
-// FileJudge keeps the history of each file, and judges reads and disks by the promises of docs/recovery.md and
-// docs/limits.md. Each file has at most one chunk.
+// FileJudge keeps the history of each file, and judges reads and disks by the promises of docs/recovery.md.
+// Each file has at most one chunk.
 //
 // Each recovery begins a new *era*. After a recovery, a file may show one of several earlier states. The first read
 // *settles* which one, and later reads must agree.
@@ -36,6 +36,8 @@ struct FileState {
   Data data() const { return {chunk, newest_in(content)}; }
 };
 
+const char* name_of(FileState::Cause cause);
+
 struct JudgedFile {
   std::string path;
   std::vector<FileState> states = {};
@@ -49,6 +51,7 @@ struct JudgedFile {
   size_t oldest = 0;                                    // the first state that a recovery can bring back
   size_t cut = SIZE_MAX;                                // the lowest size to which its chunk was cut, except 0
   std::optional<Data> due = {};                         // the file must be readable if the disks have this
+  bool needs_late_parts = false;                        // it was lost at the acceptance
   bool was_read = false;                                // in this era
   bool has_tail = false;                                // a recovery has left later data past its end
   bool had_tail = false;                                // a further recovery can undo the change that has removed it
@@ -71,6 +74,7 @@ class FileJudge {
   FileJudge(RunRecord& record, const DiskContents& disks) : record_(record), disks_(disks) {}
 
   const std::map<InodeId, JudgedFile>& files() const { return files_; }
+  bool is_accepted() const { return is_accepted_; }
 
   // ---- the users' changes
   void add_state(InodeId inode, FileState state);
@@ -90,6 +94,8 @@ class FileJudge {
   void restore(const RestoredMetadata& restored, const std::map<InodeId, std::string>& paths, int64_t now_ns);
   // Call it after the first reads of all files, before any change.
   void check_rescued(const std::map<InodeId, Content>& read);
+  // Whether a disk that returns later could complete a lost coded chunk.
+  bool lacks_parts(const Machine& machine) const;
   // The administrator gives up all that the metadata does not show.
   void accept(const Machine& machine);
 
@@ -105,12 +111,14 @@ class FileJudge {
   struct Rescued {
     InodeId inode;
     size_t state = 0, cells = 0;
+    size_t uncut_cells = 0;  // those before an earlier truncation
     bool is_in_backup = false;
   };
   void choose_states(JudgedFile& file, const RestoredMetadata& restored, bool existed);
   void expect_rescue(InodeId inode, const JudgedFile& file, const RestoredMetadata& restored);
-  bool may_show(const JudgedFile& file, const Content& content) const;
+  bool may_show(const JudgedFile& file, const Content& content, size_t cut) const;
   bool has_own_cells(const JudgedFile& file, const Content& content) const;
+  bool lacks_parts(const JudgedFile& file, const Machine& machine) const;
   // Whether an earlier era has written to the chunk after this data.
   bool has_lost_writes(Data data) const;
   // Whether the masters of this era have written or recovered the chunk.
@@ -118,9 +126,11 @@ class FileJudge {
   std::string describe(InodeId inode) const;
 
   RunRecord& record_;
+  Gaps& gaps_ = *record_.options().gaps;
   const DiskContents& disks_;
   std::map<InodeId, JudgedFile> files_;
   size_t era_ = 0;
+  bool is_accepted_ = false;    // no further recovery follows
   bool has_old_sizes_ = false;  // after an import, or a rescue that has missed a disk
   int64_t era_began_ns_ = 0;
   uint64_t version_at_loss_ = 0;  // the highest one of any chunk when the masters were last lost

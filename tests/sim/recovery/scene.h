@@ -58,6 +58,7 @@ struct Scene {
   const std::unique_ptr<Random> random;
   SimCluster cluster;
   RunRecord record;
+  Gaps& gaps = *record.options().gaps;
   ColdUser goals{cluster};
   DiskContents disks{cluster};
   FileJudge judge{record, disks};

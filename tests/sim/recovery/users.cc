@@ -50,6 +50,22 @@ std::string snapshot_of(const std::string& path) {
   return path.starts_with(kSnapshots) ? path.substr(kSnapshots.size(), path.rfind('/') - kSnapshots.size()) : "";
 }
 
+// The lowest size at which the file's present chunk was cut or cloned.
+size_t present_cut(const JudgedFile& file) {
+  size_t cut = SIZE_MAX, size = 0;
+  for (const FileState& state : file.states) {
+    if (state.content.empty()) {
+      cut = SIZE_MAX;
+    } else if (state.cause == FileState::Cause::kClone) {
+      cut = state.content.size();
+    } else if (state.cause == FileState::Cause::kTruncate && size > 0) {
+      cut = std::min({cut, size, state.content.size()});
+    }
+    size = state.content.size();
+  }
+  return cut;
+}
+
 }  // namespace
 
 void Users::prepare() {
@@ -160,6 +176,7 @@ void Users::close_all() {
 
 void Users::kill_mount(size_t mount) {
   scene_.record.tell(fmt::format("mount{} is killed", mount));
+  scene_.record.result().count_fault("a mount dies");
   std::erase_if(handles_, [mount](const auto& open) { return open.second.mount == mount; });
   scene_.cluster.mount_node(mount).crash(Crash::kProcess);
   scene_.cluster.start_mount(mount);
@@ -172,7 +189,7 @@ bool Users::note(InodeId inode, FileState state, const Result<void>& done) {
   if (!done) state.cause = Cause::kFailure;
   scene_.record.tell(fmt::format("inode {} becomes {} in chunk {}{}", inode.value, text_of(state.content),
                                  to_string(state.chunk), done ? "" : ", but: " + done.error().message()));
-  ++scene_.record.result().operations;
+  scene_.record.result().count_call(name_of(state.cause));
   scene_.judge.add_state(inode, std::move(state));
   if (done) return true;
   ++scene_.record.result().errors;
@@ -181,6 +198,12 @@ bool Users::note(InodeId inode, FileState state, const Result<void>& done) {
 }
 
 bool Users::write(InodeId inode, size_t first, size_t cells, bool syncs) {
+  const size_t size = file(inode).content().size(), cut = present_cut(file(inode));
+  if (file(inode).has_tail && first > size && scene_.gaps.avoids(Gap::kOldDataInHole)) first = size;
+  if (!scene_.judge.is_accepted() && first + cells > cut && scene_.gaps.avoids(Gap::kWritesPastTruncation)) {
+    cells = std::min(cells, cut);
+    first = cut - cells;
+  }
   const Result<Handle> handle = open(inode);
   if (!handle) return false;
   FileState state{.cause = syncs ? Cause::kWrite : Cause::kUnsyncedWrite,
@@ -220,6 +243,8 @@ void Users::write_unsynced() {
 }
 
 bool Users::truncate(InodeId inode, size_t cells) {
+  const bool adds_hole = cells > file(inode).content().size();
+  if (file(inode).has_tail && adds_hole && scene_.gaps.avoids(Gap::kOldDataInHole)) return false;
   const Result<Handle> handle = open(inode);
   if (!handle) return false;
   FileState state{.cause = Cause::kTruncate, .content = file(inode).content(), .begun_ns = scene_.wall_ns()};
@@ -307,7 +332,9 @@ void Users::delete_snapshots() {
 
 void Users::delete_returned_snapshots() {
   for (const auto& [name, inode] : list("t/.snapshots")) {
-    if (!snapshots_.contains(name)) delete_snapshot(name);
+    if (snapshots_.contains(name)) continue;
+    scene_.gaps.always_avoid(Gap::kSnapshotReturns);
+    delete_snapshot(name);
   }
 }
 

@@ -213,11 +213,12 @@ Task<void> Administrator::check_settings() {
 
 // ---------------------------------------------------------------- exports
 
-// If exports change during a move, mounts may get no time to write back (docs/limits.md).
+// If exports change during a move, mounts may get no time to write back.
 void Administrator::count_running(int& commands, int change) {
   commands += change;
-  if (exports_ > 0 && moves_ > 0 && !overlap_) overlap_ = scene_.begin_danger({.mounts = {1, 2, 3}});
-  if (exports_ > 0 || moves_ > 0 || !overlap_) return;
+  if (scene_.export_changes > 0 && scene_.box_moves > 0 && !overlap_)
+    overlap_ = scene_.begin_danger({.mounts = {1, 2, 3}, .gap = Gap::kLossBesideExportChange});
+  if (scene_.export_changes > 0 || scene_.box_moves > 0 || !overlap_) return;
   scene_.end_danger(*std::exchange(overlap_, {}));
   give_up_on_troubled_mounts();
 }
@@ -225,6 +226,18 @@ void Administrator::count_running(int& commands, int change) {
 void Administrator::give_up_on_troubled_mounts() {
   for (MountState& mount : scene_.mounts)
     mount.is_late = mount.is_in_trouble;
+}
+
+Task<void> Administrator::keep_clear_of(Gap gap, std::function<bool()> may_open_gap) {
+  if (!may_open_gap() || !scene_.gaps.avoids(gap)) co_return;
+  while (may_open_gap())
+    co_await scene_.sleep(0, kCommandPauseMax / 10);
+}
+
+bool Administrator::is_moving_file() const {
+  const auto has_ended = [](const auto& move) { return move.second.has_ended; };
+  return !std::ranges::all_of(scene_.files,
+                              [&](const File& file) { return std::ranges::all_of(file.moves, has_ended); });
 }
 
 // Like `cairn export`.
@@ -243,6 +256,7 @@ Task<Result<SetExportReply>> Administrator::ask_for_export(SetExportRequest requ
 }
 
 Task<void> Administrator::set_export(size_t directory, size_t client, Export value) {
+  co_await keep_clear_of(Gap::kLossBesideExportChange, [this] { return scene_.box_moves > 0 || is_moving_file(); });
   SetExportRequest request{.rule = {.path = scene_.rules.now().path(directory) + '/',
                                     .client = client == kNetwork ? kNetworkAddress : address_of(client),
                                     .read_only = value == Export::kReadOnly},
@@ -255,9 +269,9 @@ Task<void> Administrator::set_export(size_t directory, size_t client, Export val
   const TimePoint written_back = call.time + kWriteBackTime;
   const auto danger = scene_.begin_danger({.mounts = losers_of(scene_.rules, edit), .from = written_back});
   const uint64_t command = scene_.rules.begin(edit);
-  count_running(exports_, 1);
+  count_running(scene_.export_changes, 1);
   const Result<SetExportReply> set = co_await ask_for_export(std::move(request));
-  count_running(exports_, -1);
+  count_running(scene_.export_changes, -1);
   // A running move may have taken a directory from below this export, and may still wait for a mount.
   if (scene_.simulator().now() >= written_back || overlap_) give_up_on_troubled_mounts();
   scene_.end(call, outcome_of(set), {.may_pass = true});
@@ -359,23 +373,32 @@ Task<void> Administrator::make_snapshot(size_t zone) {
 
 Task<void> Administrator::move_box(size_t box, size_t zone, std::optional<size_t> other, size_t mount) {
   const size_t from = scene_.rules.now()[box].parent;
-  const InodeId parent = scene_.directories[from], new_parent = scene_.directories[zone];
-  const Call call =
-      scene_.begin(mount, fmt::format("move {} to {}{}", scene_.rules.now().path(box), scene_.rules.now().path(zone),
-                                      other ? ", and back " + scene_.rules.now()[*other].name : ""));
-  scene_.tell(call.what + " begins");
   const auto edit = [=](Rules& rules) {
     rules[box].parent = zone;
     if (!other) return;
     rules[*other].parent = from;
     std::swap(rules[box].name, rules[*other].name);
   };
-  // A mount that begins to write during the move can lose those changes (docs/limits.md).
+  co_await keep_clear_of(Gap::kLossBesideExportChange,
+                         [this] { return scene_.export_changes > 0 || is_moving_file(); });
+  count_running(scene_.box_moves, 1);
+  // A mount that begins to write during the move can lose those changes.
   const std::set<size_t> losers = losers_of(scene_.rules, edit);
-  const auto danger = scene_.begin_danger({.mounts = losers, .since = call.began});
+  const std::set<size_t> resting =
+      !losers.empty() && scene_.gaps.avoids(Gap::kLossInMove) ? losers : std::set<size_t>();
+  scene_.resting.insert_range(resting);
+  const auto works = [this](size_t one) { return scene_.mounts[one].calls > 0 && !scene_.mounts[one].is_in_trouble; };
+  while (std::ranges::any_of(resting, works))
+    co_await scene_.sleep(0, kCommandPauseMax / 10);
+  if (scene_.gaps.is_strict() && scene_.mounts[mount].is_in_trouble) mount = 0;  // since these waits
+  const InodeId parent = scene_.directories[from], new_parent = scene_.directories[zone];
+  const Call call =
+      scene_.begin(mount, fmt::format("move {} to {}{}", scene_.rules.now().path(box), scene_.rules.now().path(zone),
+                                      other ? ", and back " + scene_.rules.now()[*other].name : ""));
+  scene_.tell(call.what + " begins");
+  const auto danger = scene_.begin_danger({.mounts = losers, .since = call.began, .gap = Gap::kLossInMove});
   const uint64_t transit = scene_.rules.begin(without_new_claims(scene_.rules.now(), from, other ? zone : from));
   const uint64_t command = scene_.rules.begin(edit);
-  count_running(moves_, 1);
   const std::string name = scene_.rules.now()[box].name, new_name = scene_.rules.now()[other.value_or(box)].name;
   const Result<void> done =
       co_await on_mount(mount, scene_.fs(mount).rename(parent, name, new_parent, new_name, other ? kExchangeFlag : 0));
@@ -390,7 +413,9 @@ Task<void> Administrator::move_box(size_t box, size_t zone, std::optional<size_t
   scene_.rules.end(command, moved && *moved == scene_.directories[box]);
   scene_.rules.end(transit, false);
   scene_.end_danger(danger);
-  count_running(moves_, -1);
+  count_running(scene_.box_moves, -1);
+  for (const size_t loser : resting)
+    scene_.resting.erase(scene_.resting.find(loser));
   if (done) scene_.count(losers.empty() ? "moves of boxes" : "moves of boxes out of an export");
 }
 
@@ -460,7 +485,10 @@ Task<void> Administrator::recycle_box(size_t box, size_t mount) {
   while (std::ranges::any_of(scene_.mounts, [](const MountState& one) { return one.calls > 0; }))
     co_await scene_.sleep(0, kCommandPauseMax / 4);
   // Such a file may keep the box, whose quota would then refuse the restore of its subdirectory.
-  if (rules[box].quota == Quota::kFull && !std::ranges::all_of(scene_.files, &File::has_sure_place))
+  const auto stays = [this](const File& file) {
+    return !file.has_sure_place() || (file.place() != 0 && calls_.avoids_removal(file));
+  };
+  if (rules[box].quota == Quota::kFull && std::ranges::any_of(scene_.files, stays))
     co_await set_quota(box, Quota::kNone);
   const Call call = scene_.begin(mount, "remove and restore " + rules.path(box));
   const InodeId before = scene_.directories[box];

@@ -31,6 +31,9 @@ class Administrator {
 
   void count_running(int& commands, int change);
   void give_up_on_troubled_mounts();
+  // In a strict seed, waits until `may_open_gap` is false.
+  Task<void> keep_clear_of(Gap gap, std::function<bool()> may_open_gap);
+  bool is_moving_file() const;
   Task<Result<SetExportReply>> ask_for_export(SetExportRequest request);
   Task<void> set_export(size_t directory, size_t client, Export value);
   Task<void> take_claim(size_t directory, size_t mount);
@@ -53,7 +56,6 @@ class Administrator {
   const bool may_hide_root_;
   size_t tasks_ = 0, commands_left_ = 0;
   uint64_t begun_ = 0;
-  int exports_ = 0, moves_ = 0;  // running commands
   std::optional<Scene::DangerId> overlap_;
   std::optional<size_t> aim_;
   std::multiset<size_t> in_use_;  // the directories of running commands

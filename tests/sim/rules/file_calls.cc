@@ -38,7 +38,7 @@ void FileCalls::end_change(const Call& call, File& file, const Result<void>& don
   using enum FileHistory::Outcome;
   if (!file.has_sure_place()) {
     verdict.refusals.insert({ErrorCode::kStale, ErrorCode::kNotFound});
-    scene_.excuse_loss(file, call.mount, call.began);
+    scene_.may_lose(file, call.mount, call.began);
     // It may be in the trash, and the lost data of a removed file causes no error.
     if (file.trash_of && std::ranges::count(file.history.possible(kPlace), 0) > 0)
       file.history.reported(call.mount, file.witness());
@@ -52,18 +52,12 @@ void FileCalls::end_change(const Call& call, File& file, const Result<void>& don
 
 // ---------------------------------------------------------------- content
 
-Verdict FileCalls::content_verdict(const Call& call, const File& file, size_t cells) const {
-  Verdict verdict{.may_pass = file.squashed.contains(call.mount)};
+Verdict FileCalls::content_verdict(const Call& call, const File& file, size_t cells, const Result<void>& done) const {
+  Verdict verdict;
+  bool may_be_removed = false;
   for (const uint64_t place : file.history.possible(kPlace)) {
     if (place == 0) {  // no rule applies to a removed file that is still open
-      verdict.may_pass = true;
-      // Unless its directory is gone, too: then any of the mount's exports may count (docs/limits.md).
-      for (size_t other = 0; other < kFirstInner; ++other) {
-        const Refusals refusals = scene_.rules.now().refusals(call.mount, other, Need::kOverwrite);
-        for (const ErrorCode code : {ErrorCode::kReadOnly, ErrorCode::kAccess}) {
-          if (refusals.contains(code)) verdict.refusals.insert(code);
-        }
-      }
+      verdict.may_pass = may_be_removed = true;
       continue;
     }
     for (const Rules* rules : scene_.rules.since(call.rules_mark)) {
@@ -75,6 +69,16 @@ Verdict FileCalls::content_verdict(const Call& call, const File& file, size_t ce
       if (cells <= file.cells_max) add(Need::kOverwrite, Need::kChange);
       if (cells > cells_min(file)) add(Need::kGrow, Need::kAdd);
     }
+  }
+  if (!verdict.may_pass && file.squashed.contains(call.mount))
+    verdict.may_pass = done ? scene_.gaps.excuse(Gap::kRootMovesIntoExport) : !scene_.gaps.is_strict();
+  // If a removed file's directory is gone, too, any of the mount's exports may count.
+  const bool is_refused = done.failed_with(ErrorCode::kReadOnly) || done.failed_with(ErrorCode::kAccess);
+  if (!may_be_removed || !is_refused || scene_.mounts[call.mount].suspected.contains(file.witness())) return verdict;
+  for (size_t other = 0; other < kFirstInner && !verdict.refusals.contains(done.code()); ++other) {
+    const Refusals refusals = scene_.rules.now().refusals(call.mount, other, Need::kOverwrite);
+    if (refusals.contains(done.code()) && scene_.gaps.excuse(Gap::kRemovedFileRefused))
+      verdict.refusals.insert(done.code());
   }
   return verdict;
 }
@@ -102,9 +106,9 @@ Task<void> FileCalls::write(size_t mount, File* file) {
   }
   const bool is_open = done.has_value();
   if (is_open) done = co_await scene_.fs(mount).write(handles[file->number], first * kCellBytes, Buffer::copy_of(data));
-  scene_.excuse_losses();
+  scene_.apply_dangers();
   const size_t cells_after = std::exchange(file->cells_max, cells_before);
-  const Verdict verdict = content_verdict(call, *file, end);
+  const Verdict verdict = content_verdict(call, *file, end, done);
   if (done || verdict.may_pass) file->cells_max = cells_after;  // end_change judges whether it was right to accept
   end_change(call, *file, done, verdict);
   // Such an error may be a refusal, but also the report of a loss.
@@ -119,7 +123,7 @@ Task<void> FileCalls::close(size_t mount, File* file) {
   file->user = mount;
   const Result<void> done = co_await scene_.fs(mount).flush(handle.mapped());
   co_await scene_.fs(mount).release(handle.mapped());
-  scene_.excuse_losses();
+  scene_.apply_dangers();
   scene_.end(call, done, {.may_pass = true}, file->witness());
   file->user.reset();
 }
@@ -132,8 +136,8 @@ Task<void> FileCalls::truncate(size_t mount, File* file) {
     file->history.begin(mount, kFirstCell + cell, 0, {file->witness()}, call.began);
   (void)co_await scene_.look_up(mount, file);
   const auto set = co_await scene_.fs(mount).set_attributes(file->inode, {.size = cells * kCellBytes});
-  scene_.excuse_losses();
-  end_change(call, *file, outcome_of(set), content_verdict(call, *file, cells));
+  scene_.apply_dangers();
+  end_change(call, *file, outcome_of(set), content_verdict(call, *file, cells, outcome_of(set)));
 }
 
 Task<void> FileCalls::set_xattr(size_t mount, File* file) {
@@ -143,8 +147,8 @@ Task<void> FileCalls::set_xattr(size_t mount, File* file) {
   (void)co_await scene_.look_up(mount, file);
   const Result<void> done =
       co_await scene_.fs(mount).set_xattr(file->inode, kXattrName, std::to_string(call.began), false, false);
-  scene_.excuse_losses();
-  end_change(call, *file, done, content_verdict(call, *file, 0));
+  scene_.apply_dangers();
+  end_change(call, *file, done, content_verdict(call, *file, 0, done));
 }
 
 // ---------------------------------------------------------------- names
@@ -176,7 +180,7 @@ Task<void> FileCalls::create(size_t mount, size_t directory) {
     const auto handle = fs.opened_by_create(file.inode, {.read = true, .write = true});
     if (handle) scene_.mounts[mount].handles[file.number] = *handle;
   }
-  scene_.excuse_losses();
+  scene_.apply_dangers();
   const Verdict verdict = scene_.verdict(call, [&](const Rules& rules) {
     Refusals refusals = rules.refusals(mount, directory, Need::kAdd);
     const bool is_squashed = rules.export_for(mount, directory) == Export::kSquashed;
@@ -202,23 +206,29 @@ Task<Result<void>> FileCalls::rename(size_t mount, File* file, uint64_t to) {
 }
 
 Task<void> FileCalls::move(size_t mount, File* file, size_t directory) {
-  const uint64_t from = file->place(), to = new_place(directory);
+  const uint64_t from = file->place();
+  const bool changes_box = box_of(directory) != box_of(directory_of(from));
+  const auto begins_to_squash = [&](const Rules* rules) {
+    const auto squashes = [&](size_t one) { return rules->export_for(mount, one) == Export::kSquashed; };
+    return squashes(directory) && !squashes(directory_of(from));
+  };
+  const bool rules_change = scene_.export_changes + scene_.box_moves > 0;
+  if (changes_box && rules_change && scene_.gaps.avoids(Gap::kLossBesideExportChange)) co_return;
+  if (begins_to_squash(&scene_.rules.now()) && scene_.gaps.avoids(Gap::kRootMovesIntoExport)) co_return;
+  const uint64_t to = new_place(directory);
   const Call call =
       scene_.begin(mount, fmt::format("rename file {} from {} to {}", file->number, place_text(from), place_text(to)));
   begin_move(call, *file, to);
   const bool expects_one_user = static_cast<Client&>(scene_.fs(mount)).master.knows_actor();
-  const bool changes_box = box_of(directory) != box_of(directory_of(from));
   if (changes_box) file->moves[mount] = {.directory = directory, .rules_mark = call.rules_mark};
   const Result<void> done = co_await rename(mount, file, to);
-  // A mount learns only with its next renewal that its exports map users in different ways (docs/limits.md).
-  for (const Rules* rules : scene_.rules.since(call.rules_mark)) {
-    const auto squashes = [&](size_t one) { return rules->export_for(mount, one) == Export::kSquashed; };
-    if (!squashes(directory) || squashes(directory_of(from))) continue;
+  // A mount learns only with its next renewal that its exports map users in different ways.
+  if (std::ranges::any_of(scene_.rules.since(call.rules_mark), begins_to_squash)) {
     uint64_t& since = file->squashed.try_emplace(mount, call.began).first->second;
     if (expects_one_user) since = 0;
   }
   if (changes_box) file->moves[mount].has_ended = true;
-  scene_.excuse_losses();
+  scene_.apply_dangers();
   const auto refusals = [&](const Rules& rules) {
     return rules.refusals_of_file_move(mount, directory_of(from), directory);
   };
@@ -237,16 +247,28 @@ void FileCalls::end_removal(const Call& call, File& file, uint64_t from) {
   const auto has_trash = [from](const Rules* rules) { return rules->has_trash(directory_of(from)); };
   if (std::ranges::all_of(scene_.rules.since(call.rules_mark), has_trash)) file.trash_of = directory_of(from);
   file.removal_mark = call.rules_mark;
-  for (size_t mount = 0; mount < kMounts && scene_.may_have_new_leader && file.place() == 0; ++mount) {
+  if (file.place() == 0) file.ignored.merge(ignored_mounts(file, from));
+}
+
+// The mounts whose open handle a new leader may have ignored.
+std::set<size_t> FileCalls::ignored_mounts(const File& file, uint64_t place) const {
+  std::set<size_t> mounts;
+  for (size_t mount = 0; mount < kMounts && scene_.may_have_new_leader; ++mount) {
     const auto hides = [&](const Rules* rules) {
-      return !rules->refusals(mount, directory_of(from), Need::kSee).empty();
+      return !rules->refusals(mount, directory_of(place), Need::kSee).empty();
     };
     const bool is_open = scene_.mounts[mount].handles.contains(file.number);
-    if (is_open && std::ranges::any_of(scene_.rules.since(file.creation_mark), hides)) file.ignored.insert(mount);
+    if (is_open && std::ranges::any_of(scene_.rules.since(file.creation_mark), hides)) mounts.insert(mount);
   }
+  return mounts;
+}
+
+bool FileCalls::avoids_removal(const File& file) {
+  return !ignored_mounts(file, file.place()).empty() && scene_.gaps.avoids(Gap::kRemovedFileIgnored);
 }
 
 Task<void> FileCalls::replace(size_t mount, File* file, File* replaced) {
+  if (avoids_removal(*replaced)) co_return;
   const uint64_t from = file->place(), to = replaced->place();
   const Call call = scene_.begin(mount, fmt::format("rename file {} from {} over file {} at {}", file->number,
                                                     place_text(from), replaced->number, place_text(to)));
@@ -254,7 +276,7 @@ Task<void> FileCalls::replace(size_t mount, File* file, File* replaced) {
   begin_removal(call, *replaced);
   Result<void> done = co_await scene_.look_up(mount, replaced);
   if (done) done = co_await rename(mount, file, to);
-  scene_.excuse_losses();
+  scene_.apply_dangers();
   Verdict verdict =
       scene_.verdict(call, [&](const Rules& rules) { return rules.refusals(mount, directory_of(to), Need::kChange); });
   const bool has_target = replaced->has_sure_place();
@@ -270,6 +292,7 @@ Task<void> FileCalls::replace(size_t mount, File* file, File* replaced) {
 }
 
 Task<void> FileCalls::remove(size_t mount, File* file) {
+  if (avoids_removal(*file)) co_return;
   FileSystem& fs = scene_.fs(mount);
   const uint64_t from = file->place();
   const Call call = scene_.begin(mount, fmt::format("unlink file {} at {}", file->number, place_text(from)));
@@ -279,7 +302,7 @@ Task<void> FileCalls::remove(size_t mount, File* file) {
   Result<void> done = co_await scene_.look_up(mount, file);
   if (done) done = co_await fs.unlink(scene_.directories[directory_of(from)], file_name(from), by, request);
   (void)fs.answering(request);
-  scene_.excuse_losses();
+  scene_.apply_dangers();
   const auto refusals = [&](const Rules& rules) { return rules.refusals(mount, directory_of(from), Need::kChange); };
   end_change(call, *file, done, scene_.verdict(call, refusals));
   end_removal(call, *file, from);
@@ -297,7 +320,7 @@ Task<void> FileCalls::restore(size_t mount, File* file) {
   begin_move(call, *file, place);
   const RestoreTrashOp op{.inode = file->inode, .new_parent = parent, .new_name = file_name(place)};
   const Result<MutationReply> restored = co_await change_trees(scene_.fs(mount), parent, op);
-  scene_.excuse_losses();
+  scene_.apply_dangers();
   Verdict verdict;
   for (const Rules* rules : scene_.rules.since(call.rules_mark)) {
     verdict.add(rules->refusals(mount, directory, Need::kAdd));
@@ -348,7 +371,7 @@ Task<void> FileCalls::sync(size_t mount, Witness witness) {
   } else {
     done = co_await scene_.fs(mount).sync_mount(kNever);
   }
-  scene_.excuse_losses();
+  scene_.apply_dangers();
   if (!is_open) {
     const auto refusals = [&](const Rules& rules) {
       return file->has_sure_place() ? rules.refusals(mount, directory_of(file->place()), Need::kSee)

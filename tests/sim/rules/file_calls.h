@@ -24,6 +24,7 @@ class FileCalls {
   static bool can_restore(const File& file);
 
   Task<void> sync(size_t mount, Witness witness);
+  bool avoids_removal(const File& file);
 
  private:
   uint64_t new_place(size_t directory) { return directory * kNamesMax + ++names_; }
@@ -33,7 +34,8 @@ class FileCalls {
   void end_removal(const Call& call, File& file, uint64_t from);
   Task<Result<void>> rename(size_t mount, File* file, uint64_t to);
   // For a call that changes the content, and needs the file's first `cells` to exist.
-  Verdict content_verdict(const Call& call, const File& file, size_t cells) const;
+  Verdict content_verdict(const Call& call, const File& file, size_t cells, const Result<void>& done) const;
+  std::set<size_t> ignored_mounts(const File& file, uint64_t place) const;
   void end_change(const Call& call, File& file, const Result<void>& done, Verdict verdict);
   Task<Result<void>> sync_file(Call call, File* file, bool* is_open);
 

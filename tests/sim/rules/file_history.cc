@@ -26,17 +26,19 @@ void FileHistory::end(Outcome outcome, uint64_t now) {
     if (change.ended != UINT64_MAX) continue;
     change.ended = now;
     if (outcome == Outcome::kAccepted) continue;
-    change.excused = true;
+    change.may_be_lost = true;
+    change.gap.reset();
     change.missing = outcome == Outcome::kRefused;
     change.witnesses.clear();
   }
 }
 
-std::set<Witness> FileHistory::excuse(size_t mount, uint64_t since) {
+std::set<Witness> FileHistory::may_lose(size_t mount, uint64_t since, std::optional<Gap> gap) {
   std::set<Witness> witnesses;
   for (Change& change : changes_) {
     if (change.mount != mount || change.proven || change.ended < since) continue;
-    change.excused = true;
+    if (!gap || !change.may_be_lost) change.gap = gap;
+    change.may_be_lost = true;
     witnesses.insert(change.witnesses.begin(), change.witnesses.end());
   }
   return witnesses;
@@ -66,16 +68,17 @@ Result<void> FileHistory::synced(size_t mount, Witness witness, uint64_t began, 
   return {};
 }
 
-Result<void> FileHistory::miss(Change& change) {
+Result<void> FileHistory::miss(Change& change, Gaps& gaps) {
   if (change.missing) return {};
   change.missing = true;
-  if (!change.must_survive()) return {};
+  if (!change.must_survive() && (!change.gap || gaps.excuse(*change.gap))) return {};
   return wrong_part(change.part, change.value,
                     fmt::format("of #{} on mount {} is lost, {}", change.began, change.mount,
                                 change.proven ? "although it was synced or read" : "without a cause"));
 }
 
-Result<void> FileHistory::see(size_t part, uint64_t value, uint64_t began, uint64_t ended, bool is_durable) {
+Result<void> FileHistory::see(size_t part, uint64_t value, uint64_t began, uint64_t ended, bool is_durable,
+                              Gaps& gaps) {
   for (Change& change : std::views::reverse(changes_)) {
     if (change.part != part || change.began > ended || change.missing) continue;
     if (change.value == value) {
@@ -83,12 +86,12 @@ Result<void> FileHistory::see(size_t part, uint64_t value, uint64_t began, uint6
       return {};
     }
     if (change.ended > began) continue;
-    if (Result<void> lost = miss(change); !lost) return lost.error().in(fmt::format("found {}", value));
+    if (Result<void> lost = miss(change, gaps); !lost) return lost.error().in(fmt::format("found {}", value));
   }
   if (value != 0) return wrong_part(part, value, "appears, although it was refused, lost or never written");
   if (part != kPlace || has_changed(kPlace, began)) return {};
   for (Change& change : changes_) {  // the file has never existed
-    if (Result<void> lost = miss(change); !lost) return lost;
+    if (Result<void> lost = miss(change, gaps); !lost) return lost;
   }
   return {};
 }
@@ -115,7 +118,7 @@ bool FileHistory::has_witness(size_t mount, Witness witness) const {
 
 bool FileHistory::has_sure_change(size_t part) const {
   for (const Change& change : std::views::reverse(changes_)) {
-    if (change.part == part && !change.missing && change.ended != UINT64_MAX) return !change.excused;
+    if (change.part == part && !change.missing && change.ended != UINT64_MAX) return !change.may_be_lost;
   }
   return false;
 }

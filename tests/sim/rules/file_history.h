@@ -1,7 +1,7 @@
 // FileHistory has all changes of one file in `cairn_sim --trees --rules`. It judges what mounts read, and what syncs
 // promise:
 //
-// - An accepted change survives, unless the run has excused its loss.
+// - An accepted change survives, unless a fault or a known gap permits its loss.
 // - If it is lost, each kind of sync that covers the change fails once on its mount.
 // - A refused change never appears, and neither does one that was already missing.
 //
@@ -10,11 +10,13 @@
 
 #include <compare>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "common/base/result.h"
+#include "tests/sim/gaps.h"
 
 namespace cairn::rule_sim {
 
@@ -36,8 +38,9 @@ class FileHistory {
   enum class Outcome : uint8_t { kAccepted, kRefused, kUnknown };
   void end(Outcome outcome, uint64_t now);
 
-  // The mount may lose its unsynced changes that had not returned at `since`. Returns their witnesses.
-  std::set<Witness> excuse(size_t mount, uint64_t since);
+  // The mount may lose its unsynced changes that had not returned at `since`. Returns their witnesses. Without a
+  // `gap`, the manual's promises permit the loss.
+  std::set<Witness> may_lose(size_t mount, uint64_t since, std::optional<Gap> gap = {});
   // The mount has died, so that no sync will report its losses.
   void forget_witnesses(size_t mount);
   // The witness has failed, or need not report earlier changes any more. Neither need `cairn sync`.
@@ -46,7 +49,7 @@ class FileHistory {
   Result<void> synced(size_t mount, Witness witness, uint64_t began, size_t first_part = kPlace);
 
   // A read between `began` and `ended` has returned the value. `is_durable`: the reader has no changes of its own.
-  Result<void> see(size_t part, uint64_t value, uint64_t began, uint64_t ended, bool is_durable);
+  Result<void> see(size_t part, uint64_t value, uint64_t began, uint64_t ended, bool is_durable, Gaps& gaps);
   // The values that the part may have without the running call, the newest first.
   std::vector<uint64_t> possible(size_t part) const;
   bool has_changed(size_t part, uint64_t since) const;
@@ -61,12 +64,13 @@ class FileHistory {
     uint64_t value = 0;
     std::set<Witness> witnesses;  // those that have not reported a loss since
     uint64_t began = 0, ended = UINT64_MAX;
-    bool excused = false;
+    bool may_be_lost = false;
+    std::optional<Gap> gap = {};  // only this permits its loss
     bool proven = false;   // it was synced, or another mount has read it
     bool missing = false;  // it was refused, or a read has missed it
-    bool must_survive() const { return proven || !excused; }
+    bool must_survive() const { return proven || !may_be_lost; }
   };
-  static Result<void> miss(Change& change);
+  static Result<void> miss(Change& change, Gaps& gaps);
 
   std::vector<Change> changes_;
 };

@@ -46,7 +46,7 @@ void Inspector::see(File& file, const Values& values, const Call& call, uint64_t
     const bool is_lost = values[i] != file.history.possible(kXattr + i).front();
     if (is_lost && !file.history.has_changed(kXattr + i, call.began)) scene_.count("lost or failed changes of content");
     scene_.check(fmt::format("{}: file {}", call.what, file.number),
-                 file.history.see(kXattr + i, values[i], call.began, ended, call.mount == 0));
+                 file.history.see(kXattr + i, values[i], call.began, ended, call.mount == 0, scene_.gaps));
   }
 }
 
@@ -57,10 +57,11 @@ Task<Result<uint64_t>> Inspector::find_place(File* file) {
     if (place == 0) continue;
     const Result<Entry> found = co_await scene_.fs(0).lookup(scene_.directories[directory_of(place)], file_name(place));
     if (!found) co_return found.error();
-    scene_.excuse_losses();
+    scene_.apply_dangers();
     const Attributes& attributes = found->attributes;
     if (!attributes.inode || (file->inode && file->inode != attributes.inode)) continue;
-    if (file->inode && file->owner != attributes.uid && !(file->owner == 0 && file->may_be_mapped))
+    if (file->inode && file->owner != attributes.uid &&
+        !(file->owner == 0 && file->may_be_mapped && scene_.gaps.excuse(Gap::kMappedOwner)))
       scene_.fail(fmt::format("file {} belongs to {}, not to {}", file->number, attributes.uid, file->owner));
     std::tie(file->inode, file->owner) = std::tie(attributes.inode, attributes.uid);
     co_return place;
@@ -74,31 +75,34 @@ Task<void> Inspector::inspect(File* file) {
   const Result<uint64_t> place = co_await find_place(file);
   Result<Values> values = place ? Result<Values>(Values()) : place.error();
   if (place && *place != 0) values = co_await read_values(0, file, file->inode);
-  scene_.excuse_losses();
+  scene_.apply_dangers();
   scene_.end(call, outcome_of(values), {.may_pass = true});
   file->user.reset();
   if (!values) co_return;
   if (*place != file->place()) scene_.count("lost or failed changes of names");
-  scene_.check(call.what, file->history.see(kPlace, *place, call.began, scene_.order, true));
+  scene_.check(call.what, file->history.see(kPlace, *place, call.began, scene_.order, true, scene_.gaps));
   see(*file, *values, call, scene_.order);
 }
 
-// A mount that has lost its access may still read from its cache (docs/limits.md).
 Task<void> Inspector::read(size_t mount, File* file) {
   const Call call = scene_.begin(mount, fmt::format("read file {}", file->number));
   const size_t directory = directory_of(file->place());
   file->user = mount;
   (void)co_await scene_.look_up(mount, file);
   const Result<Values> values = co_await read_values(mount, file, file->inode);
-  scene_.excuse_losses();
+  scene_.apply_dangers();
   Verdict verdict =
       scene_.verdict(call, [&](const Rules& rules) { return rules.refusals(mount, directory, Need::kSee); });
-  verdict.may_pass = true;
+  // A mount that has missed a command may still read from its cache (docs/security.md).
+  if (values && !verdict.may_pass)
+    verdict.may_pass = scene_.mounts[mount].is_late || !file->has_sure_place() || scene_.gaps.excuse(Gap::kCachedView);
   if (!file->has_sure_place()) verdict.refusals.insert(ErrorCode::kStale);
   scene_.end(call, outcome_of(values), verdict, file->witness());
   file->user.reset();
   // Otherwise the mount may show changes that it is about to lose.
-  if (values && !scene_.mounts[mount].suspected.contains(file->witness())) see(*file, *values, call, scene_.order);
+  const bool is_exact = !scene_.mounts[mount].suspected.contains(file->witness());
+  if (values) scene_.gaps.count_read(is_exact);
+  if (values && is_exact) see(*file, *values, call, scene_.order);
 }
 
 Task<void> Inspector::check_snapshot(size_t zone, std::string name, Call call, uint64_t ended) {
@@ -116,7 +120,7 @@ Task<void> Inspector::check_snapshot(size_t zone, std::string name, Call call, u
     const std::string path = ".snapshots/" + name + *paths.begin() + '/' + file_name(place);
     const Result<InodeId> inode = co_await find_path(scene_.fs(0), scene_.directories[zone], path);
     Result<Values> values = inode ? Result<Values>(Values()) : inode.error();
-    scene_.excuse_losses();
+    scene_.apply_dangers();
     const bool is_sure = file.has_sure_place() && file.place() == place;
     if (inode && is_sure) values = co_await read_values(0, &file, *inode);
     file.user.reset();

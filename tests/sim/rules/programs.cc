@@ -40,7 +40,7 @@ Task<void> Programs::run(Program* program) {
   const size_t mount = program->mount;
   for (; program->calls_left > 0 && scene_.ok(); --program->calls_left) {
     if (scene_.random->chance(2, 3)) co_await scene_.sleep(mount, kProgramPauseMax);
-    while (scene_.programs_wait)
+    while (scene_.programs_wait || scene_.resting.contains(mount))
       co_await scene_.sleep(mount, 4 * kProgramPauseMax);
     ++scene_.mounts[mount].calls;
     co_await step(mount, scene_.random->chance(1, 16) ? any_box() : program->box);

@@ -11,8 +11,7 @@ Duration RuleFaults::some_ms(uint64_t min, uint64_t max) {
 
 void RuleFaults::begin(const std::string& kind, const std::string& victim, Duration time, std::function<void()> end) {
   scene_.tell(fmt::format("FAULT {}: {}, for {} ms", kind, victim, time / std::chrono::milliseconds(1)));
-  scene_.count("faults: " + kind);
-  ++scene_.result.faults;
+  scene_.result.count_fault(kind);
   ++running_;
   scene_.simulator().after(time, [this, kind, end = std::move(end)] {
     scene_.tell("FAULT ends: " + kind);

@@ -62,6 +62,7 @@ void Scene::tell(const std::string& line) {
 }
 
 Call Scene::begin(size_t mount, std::string what) {
+  result.count_call(what);
   return {mount, fmt::format("mount {}: {}", mount, what), ++order, rules.mark(), simulator().now()};
 }
 
@@ -74,7 +75,6 @@ Verdict Scene::verdict(const Call& call, const std::function<Refusals(const Rule
 
 void Scene::end(const Call& call, const Result<void>& done, const Verdict& verdict, std::optional<Witness> witness) {
   ++order;
-  ++result.operations;
   result.longest = std::max(result.longest, simulator().now() - call.time);
   const std::string what = fmt::format("{} from #{}", call.what, call.began);
   tell(what + ": " + (done ? "ok" : done.error().message()));
@@ -86,28 +86,30 @@ void Scene::end(const Call& call, const Result<void>& done, const Verdict& verdi
 }
 
 void Scene::end_danger(DangerId danger) {
-  excuse_losses();
+  apply_dangers();
   dangers_.erase(danger);
 }
 
-void Scene::excuse_loss(File& file, size_t mount, uint64_t since) {
-  std::set<Witness> witnesses = file.history.excuse(mount, since);
+void Scene::may_lose(File& file, size_t mount, uint64_t since, std::optional<Gap> gap) {
+  if (gap && gaps.is_strict()) return;
+  std::set<Witness> witnesses = file.history.may_lose(mount, since, gap);
   if (since == 0) witnesses.insert({file.witness(), Witness()});  // the mount may also lose times
   for (const Witness& witness : witnesses)
     mounts[mount].suspected[witness] = order;
-  if (mount != file.creator || file.history.has_sure_creation()) return;
+  if (mount != file.creator || file.history.has_sure_creation() || gaps.is_strict()) return;
   for (const Rules* one : rules.since(file.creation_mark))
     file.may_be_mapped |= one->export_for(mount, file.first_directory) == Export::kSquashed;
 }
 
-void Scene::excuse_losses() {
+void Scene::apply_dangers() {
   for (File& file : files) {
     for (const auto& [mount, since] : file.squashed)
-      excuse_loss(file, mount, since);
+      may_lose(file, mount, since, Gap::kRootMovesIntoExport);
     for (const size_t mount : file.ignored)
-      excuse_loss(file, mount, 0);
+      may_lose(file, mount, 0, Gap::kRemovedFileIgnored);
     for (const auto& [mount, move] : std::exchange(file.moves, {})) {
-      if (rules.export_varies(move.rules_mark, mount, move.directory)) excuse_loss(file, mount, 0);
+      if (rules.export_varies(move.rules_mark, mount, move.directory))
+        may_lose(file, mount, 0, Gap::kLossBesideExportChange);
       if (!move.has_ended || rules.export_varies(rules.mark(), mount, move.directory)) file.moves[mount] = move;
     }
   }
@@ -115,7 +117,7 @@ void Scene::excuse_losses() {
     if (simulator().now() < danger.from) continue;
     for (const size_t mount : danger.mounts) {
       for (File& file : files)
-        excuse_loss(file, mount, danger.since);
+        may_lose(file, mount, danger.since, danger.gap);
     }
   }
 }
@@ -126,7 +128,7 @@ void Scene::mount_has_died(size_t mount) {
       file.history.end(FileHistory::Outcome::kUnknown, ++order);
       file.user.reset();
     }
-    (void)file.history.excuse(mount, 0);
+    (void)file.history.may_lose(mount, 0);
     file.history.forget_witnesses(mount);
     file.moves.erase(mount);
   }

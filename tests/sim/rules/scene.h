@@ -32,7 +32,7 @@ struct File {
   InodeId inode = {};  // 0: its creation has failed
   uint32_t owner = 0;
   // A mount that reports a new file only after its export has begun to map root creates it as that user
-  // (docs/limits.md). So root's file may have either owner.
+  // (Gap::kMappedOwner). So root's file may have either owner.
   bool may_be_mapped = false;
   size_t creator = 0, first_directory = 0, creation_mark = 0;
   FileHistory history = {};
@@ -41,15 +41,15 @@ struct File {
   std::optional<size_t> user = {};      // the mount whose call uses the file
   size_t removal_mark = 0;              // of the rules, when the last removal began
   // The mounts that have moved the file into an export that maps root, each with its Danger::since. They keep their
-  // lease, so only the write-back is refused (docs/limits.md).
+  // lease, so only the write-back is refused (Gap::kRootMovesIntoExport).
   std::map<size_t, uint64_t> squashed = {};
-  // A mount may lose the data of a file that it moves into a directory whose export is changing (docs/limits.md).
+  // A mount may lose the data of a file that it moves into a directory whose export is changing.
   struct Move {
     size_t directory = 0, rules_mark = 0;
     bool has_ended = false;  // it then counts until that change has ended, too
   };
   std::map<size_t, Move> moves = {};  // by mount
-  // The mounts whose open handle may not have kept the removed file, because a new leader ignored it (docs/limits.md).
+  // The mounts whose open handle may not have kept the removed file, because a new leader ignored it.
   std::set<size_t> ignored = {};
 
   Witness witness() const { return {Witness::Kind::kFile, number}; }
@@ -71,6 +71,7 @@ struct Danger {
   std::set<size_t> mounts;
   TimePoint from = {};  // it does not count if it ends earlier
   uint64_t since = 0;   // only changes that had not returned then; 0: all that are not synced
+  std::optional<Gap> gap = {};  // none: the manual's promises permit the loss
 };
 
 struct Call {
@@ -106,12 +107,13 @@ class Scene {
   DangerId begin_danger(Danger danger) { return dangers_.insert(dangers_.end(), std::move(danger)); }
   void end_danger(DangerId danger);
   // Applies the dangers to the files' histories. Call it before any judgement.
-  void excuse_losses();
-  void excuse_loss(File& file, size_t mount, uint64_t since);
+  void apply_dangers();
+  void may_lose(File& file, size_t mount, uint64_t since, std::optional<Gap> gap = {});
   // Its calls may have had their effect or not.
   void mount_has_died(size_t mount);
 
   const WorkloadOptions& options;
+  Gaps& gaps = *options.gaps;
   std::unique_ptr<Random> random;
   RunResult result;
   uint64_t order = 0;  // counts the beginnings and ends of all calls
@@ -121,6 +123,8 @@ class Scene {
   std::array<MountState, kMounts> mounts;
   bool programs_wait = false;  // they begin no call
   bool may_have_new_leader = false;
+  int export_changes = 0, box_moves = 0;  // running commands
+  std::multiset<size_t> resting;          // the programs of these mounts begin no call
 
  private:
   std::list<Danger> dangers_;

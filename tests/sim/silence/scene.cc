@@ -40,6 +40,7 @@ Scene::Scene(uint64_t seed, const WorkloadOptions& options_in)
       if (!mounts[i].process || !std::exchange(mounts[i].dies, false)) return std::nullopt;
       mounts[i].process = nullptr;
       ++result.restarts;
+      count("fault: a mount's process is replaced");
       tell(fmt::format("the process of mount{} dies", i));
       return some(300ms);
     });
@@ -166,8 +167,7 @@ void Scene::elect() {
   if (!run_until([this] { return cluster.leading_master().has_value(); }, 30s)) return fail("no master leads");
   const size_t leader = *cluster.leading_master();
   const Duration down = some(2s);
-  ++result.faults;
-  count("elections");
+  result.count_fault("an election");
   had_election = true;
   disturb(down + kReconnectTime);
   if (cluster.masters() > 1 && random->chance(1, 2)) {
@@ -186,7 +186,7 @@ void Scene::begin_silence(size_t index, Silence kind) {
   Simulator& simulator = cluster.simulator();
   if (!run_until([&] { return node.running(); }, 1s)) return fail("a mount's process was not replaced");
   tell(fmt::format("fault: mount{} {}", index, kSilenceNames[std::to_underlying(kind)]));
-  ++result.faults;
+  result.count_fault(fmt::format("a mount {}", kSilenceNames[std::to_underlying(kind)]));
   disturb(0s);
   const Duration patience = kind == Silence::kCable || kind == Silence::kStop ? kServersPatience : kMastersPatience;
   const bool continues = mount.has_time_since == kNever;
@@ -242,7 +242,7 @@ bool Scene::end(CallRef call, int error, std::initializer_list<int> expected) {
   // After a lookup has timed out, its directory reports that error for a moment.
   const bool timed_out = error == EIO && now() <= mount.timed_out_at + KernelInode::kTakenWithin;
   if (error != 0 && !timed_out && std::ranges::find(expected, error) == expected.end()) fail(line);
-  ++result.operations;
+  result.count_call(call->what);
   result.errors += error == EIO;
   result.longest = std::max(result.longest, took);
   calls_.erase(call);

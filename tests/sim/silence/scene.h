@@ -1,5 +1,5 @@
 // Scene is the cluster of `cairn_sim --silence`: it makes the faults, and knows which errors, delays and lost sessions
-// they excuse. One thread. Crash the nodes before destroying the objects that their tasks use.
+// they cause. One thread. Crash the nodes before destroying the objects that their tasks use.
 #pragma once
 
 #include <deque>

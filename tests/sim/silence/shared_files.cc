@@ -54,6 +54,8 @@ Task<void> SharedFiles::change_forever() {
       co_await overwrite(name.path);
       reader.is_overwritten = false;
       if (scene_.mounts[index].has_time_since == kNever) reader.stores_may_fail = true;
+    } else {
+      scene_.options.gaps->always_avoid(Gap::kStoreUndoesWrite);
     }
   }
 }
@@ -199,6 +201,7 @@ Task<void> SharedFiles::read(size_t mount, FilePtr file, bool was_open) {
   const std::optional<uint64_t> write =
       data.value.size() == kCellBytes ? write_of(data.value, kCellBytes) : std::nullopt;
   if (!write) co_return scene_.fail(fmt::format("mount{} reads wrong bytes from inode {}", mount, inode));
+  scene_.options.gaps->count_read(!may_be_old);
   expect(mount, fmt::format("the write in inode {}", inode), files_[inode].content, may_be_old ? TimePoint() : began,
          *write);
 }
@@ -227,7 +230,8 @@ Task<void> SharedFiles::open_mapping(size_t mount) {
 
 Task<void> SharedFiles::store(size_t mount) {
   Reader& reader = readers_[mount];
-  if (reader.is_overwritten || std::exchange(reader.is_storing, true)) co_return;
+  if (reader.is_overwritten) co_return scene_.options.gaps->always_avoid(Gap::kStoreUndoesWrite);
+  if (std::exchange(reader.is_storing, true)) co_return;
   const uint64_t write = ++next_write_;
   const Scene::CallRef call = scene_.begin(mount, fmt::format("store {}", write));
   reader.has_stores = true;

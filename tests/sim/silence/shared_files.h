@@ -51,7 +51,7 @@ class SharedFiles {
     SimKernel::FilePtr mapping;
     uint64_t stored = 0;  // the number of the last store into the first cell
     bool has_stores = false;
-    // Calls under way. They exclude each other, because of a known gap (docs/limits.md).
+    // Calls under way. They exclude each other, because of Gap::kStoreUndoesWrite.
     bool is_storing = false, is_overwritten = false;
     bool stores_may_fail = false;
   };

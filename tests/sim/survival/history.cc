@@ -146,7 +146,7 @@ void History::expect_writable(const std::set<InodeId>& inodes, const std::string
 void History::try_claimed_loss() {
   const std::optional<Loss> loss = claims_.draw_claimed_loss();
   if (!loss) return;
-  ++scene_.result.faults;
+  scene_.result.count_fault("a loss that the status allows");
   const std::set<InodeId> files = scene_.files_that_survive(*loss);
   Numbers servers = hit_by(*loss);
   std::set<size_t> disks;
@@ -177,7 +177,7 @@ void History::try_stop() {
 // A maintenance is a part of the stop that it announces.
 bool History::stop_if_allowed(const Numbers& stopping) {
   if (!claims_.allows_stop(stopping)) return false;
-  ++scene_.result.faults;
+  scene_.result.count_fault("a stop that the masters allow");
   const std::set<InodeId> files = scene_.files_that_survive(loss_of(stopping));
   const std::set<InodeId> writable =
       scene_.writable_with(scene_.takers(kSpaceForWriters, stopping).size(), loss_of(stopping));
@@ -190,15 +190,15 @@ bool History::stop_if_allowed(const Numbers& stopping) {
 
 // ---- faults
 
-void History::note_fault(const std::string& what) {
-  ++scene_.result.faults;
-  scene_.tell("fault: " + what);
+void History::note_fault(const std::string& kind, const std::string& victim) {
+  scene_.result.count_fault(kind);
+  scene_.tell(fmt::format("fault: {}{}{}", kind, victim.empty() ? "" : ": ", victim));
 }
 
 void History::stop_server() {
   const Numbers servers = draw_servers(1);
   if (servers.empty()) return;
-  note_fault(loss_of(servers).text() + " stops");
+  note_fault("a chunkserver stops", loss_of(servers).text());
   scene_.servers.stop(servers);
   start_later(servers);
 }
@@ -206,7 +206,7 @@ void History::stop_server() {
 void History::crash_servers() {
   const Numbers servers = draw_servers(2);
   if (servers.empty()) return;
-  note_fault("a crash of " + loss_of(servers).text());
+  note_fault("chunkservers crash", loss_of(servers).text());
   scene_.servers.crash(servers);
   start_later(servers);
 }
@@ -226,7 +226,8 @@ void History::pull_disk() {
   const Place place = scene_.any_of(places);
   const Unit unit{Unit::kDisk};
   const bool forever = scene_.random->chance(1, 2) && may_be_lost_forever({unit, {unit.around(place)}});
-  note_fault(fmt::format("disk{} of server{} is pulled{}", place.disk, place.server, forever ? " forever" : ""));
+  note_fault(forever ? "a disk is lost forever" : "a disk is pulled",
+             fmt::format("disk{} of server{}", place.disk, place.server));
   const Numbers users = pull(place.disk);
   if (!forever) return put_back_later(place.disk);
   later(fmt::format("disk{} is given up", place.disk), [this, users, disk = place.disk] {
@@ -239,7 +240,7 @@ void History::lose_server() {
   const Numbers servers = draw_servers(1);
   if (servers.empty() || scene_.servers.running().size() <= kServersMin) return;
   if (!may_be_lost_forever(loss_of(servers))) return;
-  note_fault(loss_of(servers).text() + " is lost forever");
+  note_fault("a chunkserver is lost forever", loss_of(servers).text());
   const size_t server = *servers.begin();
   scene_.servers.destroy(server);
   later(fmt::format("server{} may be removed", server), [this, server] { remove(server); });

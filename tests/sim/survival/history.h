@@ -60,7 +60,7 @@ class History {
   void later(std::string what, std::function<void()> action);
   void put_back_later(size_t disk);
   void run_next_action();
-  void note_fault(const std::string& what);
+  void note_fault(const std::string& kind, const std::string& victim = {});
 
   Scene& scene_;
   Claims& claims_;

@@ -54,7 +54,7 @@ void Scene::tell(const std::string& line) {
 
 bool Scene::tell(const Result<std::string>& outcome) {
   tell(outcome ? *outcome : outcome.error().message());
-  ++result.operations;
+  result.count_call(outcome ? outcome->substr(0, outcome->find(' ')) : "failed");
   if (!outcome) ++result.errors;
   return outcome.has_value();
 }
@@ -117,11 +117,11 @@ std::set<InodeId> Scene::files_that_survive(const Loss& loss) {
   return inodes;
 }
 
-Numbers Scene::takers(uint64_t free_bytes, const Numbers& excused) {
+Numbers Scene::takers(uint64_t free_bytes, const Numbers& stopping) {
   Numbers found;
   for (const Place& place : servers.readable()) {
     const size_t server = place.server;
-    const bool is_announced = servers.is_in_maintenance(server) && !excused.contains(server);
+    const bool is_announced = servers.is_in_maintenance(server) && !stopping.contains(server);
     if (!servers.is_draining(server) && !is_announced && servers.space(server).free_bytes >= free_bytes)
       found.insert(server);
   }
@@ -159,7 +159,9 @@ std::set<InodeId> Scene::writable_with(size_t takers, const Loss& loss) {
   std::set<InodeId> inodes = files_that_survive(loss);
   for (const UserFile& file : files.all()) {
     if (!inodes.contains(file.inode)) continue;
-    if (file.in_snapshot || lacks_replacement(file.inode, loss)) inodes.erase(file.inode);
+    const bool would_wait = !file.in_snapshot && lacks_replacement(file.inode, loss);
+    if (would_wait) options.gaps->always_avoid(Gap::kWriteWaitsForSpace);
+    if (file.in_snapshot || would_wait) inodes.erase(file.inode);
   }
   inodes.insert(files.directories().begin(), files.directories().end());
   std::erase_if(inodes, [&](InodeId inode) { return min_copies_of(inode) > takers; });

@@ -51,12 +51,12 @@ struct Scene {
   std::set<InodeId> files_that_survive(const Loss& loss);
 
   // The chunkservers that run, have this much free space, and are neither drained nor in maintenance. The maintenance
-  // of the `excused` ones does not count.
-  Numbers takers(uint64_t free_bytes = kSpaceForWriters, const Numbers& excused = {});
+  // of the `stopping` ones does not count.
+  Numbers takers(uint64_t free_bytes = kSpaceForWriters, const Numbers& stopping = {});
   // The chunkservers that a write to the file needs, or a new file in the directory. Needs a leader.
   size_t min_copies_of(InodeId inode);
   // Whether a write needs a new copy in place of a lost one, and only full chunkservers could take it. The writer then
-  // waits (docs/limits.md). Needs a leader.
+  // waits (Gap::kWriteWaitsForSpace). Needs a leader.
   bool lacks_replacement(InodeId file, const Loss& loss);
   // The directories and files for which so many takers are enough. The files must survive the loss, and must not lack
   // a replacement before it. Needs a leader.

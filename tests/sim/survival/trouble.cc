@@ -65,8 +65,7 @@ void go_through_trouble(Scene& scene, Claims& claims, const std::function<void()
   const TimePoint began = simulator.now();
   const auto run_until = [&](TimePoint end) { simulator.run_for(std::max(end - simulator.now(), Duration(1))); };
 
-  ++scene.result.faults;
-  scene.count("trouble: " + fault_names(kind));
+  scene.result.count_fault(fault_names(kind));
   scene.tell(fmt::format("fault: {} of {} for {} ms", fault_names(kind), hit.text(), time / 1ms));
   begin_trouble(scene, kind, places, time);
   if (scene.random->chance(2, 3)) work();

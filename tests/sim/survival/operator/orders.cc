@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <utility>
 
 namespace cairn::survival {
 
@@ -59,17 +60,23 @@ std::optional<StatusReply> Orders::status() {
     const auto shown = std::ranges::find(status->servers, scene_.id_of(server), &ServerStatus::server);
     if (shown != status->servers.end()) compare(server, *shown);
   }
-  return std::move(*status);
+  if (expired_at_.empty() || !scene_.options.gaps->avoids(Gap::kMaintenanceReturns)) return std::move(*status);
+  for (const auto& [server, time] : std::exchange(expired_at_, {})) {  // an order is in the log, unlike an expiry
+    if (scene_.cluster.leading_master()) set_maintenance(server, 0s);
+  }
+  return this->status();
 }
 
 bool Orders::has_just_expired(size_t server) const {
-  return expired_at_.contains(server) && scene_.simulator().now() < expired_at_.at(server) + kUnloggedTimeMax;
+  return expired_at_.contains(server) && scene_.simulator().now() < expired_at_.at(server) + kUnloggedTimeMax &&
+         scene_.options.gaps->excuse(Gap::kMaintenanceReturns);
 }
 
 void Orders::compare(size_t server, const ServerStatus& shown) {
   const auto fail = [&](const char* what) { scene_.fail(fmt::format("the status {} of server{}", what, server)); };
   if (shown.draining != scene_.servers.is_draining(server)) fail("is wrong about the drain");
-  if (shown.maintenance_ms > 0 && has_just_expired(server)) scene_.servers.set_in_maintenance(server, true);
+  if (shown.maintenance_ms > 0 && !scene_.servers.is_in_maintenance(server) && has_just_expired(server))
+    scene_.servers.set_in_maintenance(server, true);
   const bool was_announced = scene_.servers.is_in_maintenance(server);
   const Duration left = maintenance_ends_[server] - scene_.simulator().now();
   if (shown.maintenance_ms > 0 && (!was_announced || left < -kExpiresLateBy)) fail("still shows a maintenance");

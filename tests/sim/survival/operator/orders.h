@@ -23,7 +23,7 @@ class Orders {
 
   // Asks for the status, and notes the maintenances that have expired. Nullopt: no master leads.
   std::optional<StatusReply> status();
-  // A new leader may continue such a maintenance (docs/limits.md).
+  // A new leader may continue such a maintenance. Counts an excuse if it returns true.
   bool has_just_expired(size_t server) const;
 
  private:
