@@ -1,6 +1,7 @@
 // The option `hard`: what ends a wait for servers, and what does not. `cairn_sim --kernel --hard` checks the waits.
 #include <array>
 
+#include "tests/sim/end_to_end.h"
 #include "tests/sim/full_cluster_fixture.h"
 #include "tests/sim/tree_model.h"
 #include "tests/sim/two_kernels.h"
