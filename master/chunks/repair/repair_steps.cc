@@ -192,7 +192,9 @@ Task<Result<void>> RepairSteps::join(RepairStep step) {
   }
   std::vector<ServerId> without, joiners;
   if (step.target) {
-    joiners.push_back(step.target);
+    // A writer's chain must reach min_copies in one bump. If one joiner is too few, raise() chooses them all.
+    const auto stays = [&](ServerId server) { return server != step.replaced && room_.servers.alive(server); };
+    if (found->redundancy(stays).copies() + 1 >= found->min_copies) joiners.push_back(step.target);
   } else {
     const Result<void> spare = co_await confirm_other_copies(&room_, {step.chunk, *found}, step.replaced.value());
     if (!spare) co_return spare;

@@ -31,6 +31,18 @@ TEST(RepairTest, ALastCopyIsNotTheLastForLong) {
       << "one more copy is enough until the delay is over";
 }
 
+// Found by simulation seed 8100975 with --survival --operator.
+TEST(RepairTest, AnIdleWritersChunkReturnsToItsMinimumFromOneCopy) {
+  SimServers servers(5, {.default_min_copies = 3, .chunks = {.repair_delay_ms = 20'000}});
+  const SimServers::File file = servers.write("f", false);
+  ASSERT_EQ(servers.record(file.chunk).min_copies, 3);
+  servers[file.servers[0]].kill();
+  servers[file.servers[1]].kill();
+  servers.run_for(25s);
+  EXPECT_EQ(servers.count("copy"), 2u);
+  EXPECT_EQ(servers.record(file.chunk).state, ChunkState::kOpen);
+}
+
 TEST(RepairTest, ACopyThatFailsIsTriedElsewhere) {
   SimServers servers(5, {.chunks = {.repair_delay_ms = 20'000}});
   const SimServers::File file = servers.write("f");
