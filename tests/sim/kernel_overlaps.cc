@@ -29,6 +29,9 @@ std::optional<Gap> gap_of_pair(const FileUse& one, const FileUse& other, bool cl
 
   if (one.kind == kStore && other_writes && !(is_here && other.kind == kWrite) && use_one_page(one, other))
     return Gap::kStoreUndoesWrite;
+  // Older kernels leave a dirty page as it is when a write bypasses it.
+  if (one.kind == kUnsynced && is_here && other.kind == kDirectWrite && use_one_page(one, other))
+    return Gap::kStoreUndoesWrite;
   if (one.kind == kZero && !is_here && (other_writes || other.is_mapped_change()) && use_one_page(one, other))
     return Gap::kZerosAfterPunch;
   if (one.kind == kTruncatingOpen && (other_writes || other.kind == kReserve)) return Gap::kEmptyAfterTruncatingOpen;
