@@ -168,7 +168,7 @@ class Machine {
   // The number of inode numbers that sessions have been granted and have not used.
   uint64_t promised_inodes() const;
   SessionId session_with_number(InodeId unused) const;  // 0: no live session has it
-  Result<ServerRecord> server(ServerId server) const;      // kNotFound
+  Result<ServerRecord> server(ServerId server) const;   // kNotFound
   std::vector<ServerEntry> servers() const;
   Census census() const;
 
