@@ -22,6 +22,7 @@
 #include "common/runtime/task_group.h"
 #include "master/chunks/chunk_log.h"
 #include "master/chunks/retry_times.h"
+#include "master/chunks/servers/allowed_stops.h"
 #include "master/chunks/servers/server_table.h"
 #include "master/chunks/space/full_replicas.h"
 #include "master/chunks/space/room_need.h"
@@ -149,6 +150,7 @@ struct ChunkRoom {
   Condition marked_some;
   RetryTimes<ChunkId> retry;  // of failed repairs and recoveries
   TimePoint clients_until{};  // see has_clients()
+  AllowedStops allowed_stops;
   RoomNeed need;
   FullReplicas full;
   WriterWaits writer_waits{clock()};

@@ -248,8 +248,8 @@ void Balancer::begin(const RepairStep& step) {
 Task<std::vector<RepairStep>> Balancer::find_chunks(BalanceMove move, size_t most) {
   const uint64_t chunks = room_.core.machine().counters().next_chunk;
   const ChunkId after{room_.core.world().random().below(std::max<uint64_t>(chunks, 1))};
-  auto ask = [move, after, most, rules = RepairRules(room_.servers.view()),
-              running = room_.running](Machine& machine) mutable -> Result<std::vector<RepairStep>> {
+  auto ask = [move, after, most, rules = RepairRules(room_.servers.view()), stops = room_.allowed_stops,
+              now = room_.now(), running = room_.running](Machine& machine) mutable -> Result<std::vector<RepairStep>> {
     Result<std::vector<ChunkEntry>> entries = machine.chunks_on(move.from, after, kCandidatesMax);
     if (entries && entries->size() < kCandidatesMax) entries = machine.chunks_on(move.from, ChunkId{}, kCandidatesMax);
     if (!entries) return entries.error();
@@ -265,7 +265,7 @@ Task<std::vector<RepairStep>> Balancer::find_chunks(BalanceMove move, size_t mos
       const bool at_rest = chunk.state == ChunkState::kSealed && chunk.refs > 0 && !chunk.pending;
       if (!at_rest || chunk.replica_on(move.to) || running.contains(entry.id)) continue;
       const Redundancy redundancy = chunk.redundancy(is_up);
-      if (!redundancy.is_in_order()) continue;
+      if (!redundancy.is_in_order() || stops.forbid_move(chunk, move.from, move.to, is_up, now)) continue;
       if (chunk.is_coded()) {
         if (const auto step = part_move(rules, repair_chunk(machine, entry).value(), *from, *to))
           found.push_back(*step);

@@ -12,6 +12,13 @@ namespace {
 // The number of large copies among which a server's capacity for copying is divided.
 constexpr uint64_t kShares = 4;
 constexpr uint64_t kPaceMin = kMiB;
+
+Result<void> check_allowed_stops(const ChunkRoom& room, const RepairStep& step, const ChunkRecord& chunk) {
+  const auto is_up = [&room](ServerId server) { return room.servers.alive(server); };
+  const bool moves = step.need == RepairNeed::kMove && step.replaced;
+  if (!moves || !room.allowed_stops.forbid_move(chunk, *step.replaced, step.target, is_up, room.now())) return {};
+  return Error(ErrorCode::kBusy, "the move waits, because 'cairn ok-to-stop' has just allowed its target to stop");
+}
 }  // namespace
 
 void RepairSteps::begin(RepairStep step, std::function<void(bool)> ended) {
@@ -120,6 +127,7 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
     // The target was drained since then. An administrator may already have learned that it can stop.
     const LiveServer* target = room_.servers.find(step.target);
     if (step.need == RepairNeed::kMove && target && target->draining) co_return Result<void>();
+    if (const Result<void> allowed = check_allowed_stops(room_, step, *found); !allowed) co_return allowed;
     sequence = found->sequence;
     if (needs_comparing(room_, *found)) sequence = co_await check_replicas(&room_, {step.chunk, *found});
     if (!sequence) co_return sequence.error();
@@ -190,6 +198,7 @@ Task<Result<void>> RepairSteps::join(RepairStep step) {
     const Result<void> sealed = co_await raises_.recover_locked(step.chunk);
     co_return sealed;
   }
+  if (const Result<void> allowed = check_allowed_stops(room_, step, *found); !allowed) co_return allowed;
   std::vector<ServerId> without, joiners;
   if (step.target) {
     // A writer's chain must reach min_copies in one bump. If one joiner is too few, raise() chooses them all.

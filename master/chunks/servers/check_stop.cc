@@ -231,6 +231,7 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
   const bool inodes_matter = reply.takers_needed <= reply.takers_left && reply.takers_left < takers_max &&
                              !request.servers.empty() && request.server == request.servers.back();
   reply.next = request.after;
+  room.allowed_stops.add(request.servers, room.now());  // earlier moves are in `room.moving`
   const TimePoint until = room.now() + kWork;
   while (!reply.last && room.now() < until) {
     auto ask = [servers, request, reply, inodes_matter, takers_max,
@@ -259,6 +260,7 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
     if (!page) co_return page.error();
     reply = std::move(*page);
   }
+  if (reply.unreadable + reply.unwritable > 0) room.allowed_stops.remove(request.servers);
   co_return reply;
 }
 

@@ -119,7 +119,6 @@ TEST_F(CheckStopTest, AnOnlyCopyThatIsArrivingKeepsItsTargetRunning) {
     servers_[id].copy_delay = 8s;
     if (id != file.servers[0]) others.push_back(id);
   }
-  EXPECT_EQ(check(others).unreadable, 0U);
   ASSERT_TRUE(
       servers_.client.ask(CareForServerRequest{.server = ServerId{file.servers[0]}, .care = ServerCare::kDrain}));
   servers_.run_for(4s);
@@ -127,6 +126,19 @@ TEST_F(CheckStopTest, AnOnlyCopyThatIsArrivingKeepsItsTargetRunning) {
   ASSERT_EQ(servers_.record(file.chunk).replicas.front().server, ServerId{file.servers[0]});
   EXPECT_EQ(check(others).unreadable, 1U);
   EXPECT_EQ(check({1, 2, 3, 4}).unreadable, 1U) << "the chunk must count once";
+}
+
+TEST_F(CheckStopTest, AnOnlyCopyDoesNotMoveToServersThatMayStop) {
+  const SimServers::File file = servers_.write("f", true, 1);
+  const ServerId source{file.servers[0]};
+  std::vector<uint64_t> others{1, 2, 3, 4};
+  std::erase(others, source.value);
+  ASSERT_EQ(check(others).unreadable, 0U);
+  ASSERT_TRUE(servers_.client.ask(CareForServerRequest{.server = source, .care = ServerCare::kDrain}));
+  servers_.run_for(AllowedStops::kHeld - 1s);
+  EXPECT_TRUE(servers_.record(file.chunk).replica_on(source));
+  servers_.run_for(2min);
+  EXPECT_FALSE(servers_.record(file.chunk).replica_on(source));
 }
 
 // The target has more than a page of chunks. One arriving chunk belongs to the first page, and one to the last.
@@ -142,6 +154,7 @@ TEST_F(CheckStopTest, ArrivingCopiesCountOnceAcrossPages) {
     if (id != source) others.push_back(id);
   }
   const uint64_t before = check(others).unreadable;
+  servers_.run_for(AllowedStops::kHeld);
   ASSERT_TRUE(servers_.client.ask(CareForServerRequest{.server = ServerId{source}, .care = ServerCare::kDrain}));
   servers_.run_for(4s);
   EXPECT_EQ(check(others).unreadable, before + 2);
