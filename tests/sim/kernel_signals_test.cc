@@ -128,6 +128,21 @@ TEST_P(SignalledCalls, AWriteUnderTheFlagSLeavesTheErrorToTheNextFsync) {
   EXPECT_EQ(EIO, run(0, kernel(0).fsync(file_)));
 }
 
+TEST_P(SignalledCalls, ACopyUnderTheFlagSLeavesTheErrorToTheNextFsync) {
+  const SimKernel::FilePtr source = open(0, "/d/old");
+  ASSERT_EQ(0, run(0, kernel(0).truncate("/d/old", 2 * kChunkSizeBytes)));
+  ASSERT_EQ(0, run(0, kernel(0).set_synced(file_)));
+  hang_servers();
+  // The mount writes the bytes before the first chunk that it can share.
+  const auto copied = begin(0, kernel(0).copy(source, file_, kChunkSizeBytes - 4, kChunkSizeBytes + 4));
+  kill_soon();
+  ASSERT_TRUE(copied->has_value());
+  EXPECT_EQ(EINTR, copied->value().error);
+  lose_session();
+  resume_servers();
+  EXPECT_EQ(EIO, run(0, kernel(0).fsync(file_)));
+}
+
 TEST_P(SignalledCalls, AFreeLockIsTakenDespiteATimer) {
   const SimKernel::FilePtr file = open(1, "/d/new");
   const auto signal = std::make_shared<SimKernel::Signal>();

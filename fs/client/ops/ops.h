@@ -87,7 +87,7 @@ Task<Result<uint64_t>> copy_range(Client& client, HandleId from, uint64_t from_o
                                   uint64_t length, StillWanted wanted);
 // sync.cc
 Task<Result<void>> flush(Client& client, HandleId handle, RequestId request);
-Task<Result<void>> fsync(Client& client, HandleId handle, bool data_only, RequestId request);
+Task<Result<void>> fsync(Client& client, HandleId handle, bool data_only, RequestId request, StillWanted wanted = {});
 Task<Result<void>> fsync_directory(Client& client, InodeId directory, RequestId request);
 Task<Result<void>> sync_all(Client& client, Deadline deadline);
 Task<void> write_mappings(Client& client);

@@ -10,9 +10,9 @@ namespace cairn::ops {
 namespace {
 // Waits until this mount's changes, up to the last one of the inode, are on the masters' disks. Changes that were lost
 // with a session are reported once.
-Task<Result<void>> sync_changes(Client& client, Inode& inode, RequestId request) {
+Task<Result<void>> sync_changes(Client& client, Inode& inode, RequestId request, StillWanted wanted = {}) {
   Result<void> told = co_await client.journal.wait_told(inode.id(), client.for_writers.deadline(request));
-  if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
+  if (client.master.is_abandoned(request) || (wanted && !wanted())) co_return Error(ErrorCode::kInterrupted);
   inode.synced = true;
   if (inode.losses.take_changes()) {
     if (told) told = Error(ErrorCode::kIo, "unsaved changes were lost when the session ended");
@@ -145,7 +145,7 @@ Task<Result<void>> flush(Client& client, HandleId id, RequestId request) {
   co_return flushed ? std::move(unseen) : std::move(flushed);
 }
 
-Task<Result<void>> fsync(Client& client, HandleId id, bool data_only, RequestId request) {
+Task<Result<void>> fsync(Client& client, HandleId id, bool data_only, RequestId request, StillWanted wanted) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
@@ -156,8 +156,8 @@ Task<Result<void>> fsync(Client& client, HandleId id, bool data_only, RequestId 
     synced = co_await inode.writer()->fsync(data_only, request);
     if (synced) synced = co_await inode.writer()->show_pages();
   }
-  if (synced) synced = co_await sync_changes(client, inode, request);
-  if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
+  if (synced) synced = co_await sync_changes(client, inode, request, wanted);
+  if (client.master.is_abandoned(request) || (wanted && !wanted())) co_return Error(ErrorCode::kInterrupted);
   // If the handle was released meanwhile, the file's next fsync must report the loss.
   if (client.handles.find(id) == nullptr && inode.losses.has_lost_data()) co_return Error(ErrorCode::kBadHandle);
   Result<void> unseen = client.handles.end_fsync(id, client.inodes.take_data_loss(inode));

@@ -9,11 +9,11 @@ namespace cairn::ops {
 
 namespace {
 // Syncs what was just written if the file has the flag S, which is like opening it with O_SYNC (kSyncedXattr).
-Task<Result<void>> sync_if_wanted(Client& client, HandleId id, InodeId inode, RequestId request) {
+Task<Result<void>> sync_if_wanted(Client& client, HandleId id, InodeId inode, RequestId request, StillWanted wanted) {
   Result<std::vector<std::string>> names = co_await list_xattr(client, inode);
   if (!names) co_return names.error();
   if (std::ranges::find(*names, kSyncedXattr) == names->end()) co_return Result<void>();
-  Result<void> synced = co_await fsync(client, id, false, request);
+  Result<void> synced = co_await fsync(client, id, false, request, std::move(wanted));
   co_return synced;
 }
 
@@ -62,7 +62,7 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
   bool heard = !wanted || wanted();
   if (!at && heard) client.handles.write_returns(id, at.error());
   if (!at || inode.attributes.no_xattrs) co_return at;
-  Result<void> synced = co_await sync_if_wanted(client, id, inode.id(), request);
+  Result<void> synced = co_await sync_if_wanted(client, id, inode.id(), request, std::move(wanted));
   if (!synced) co_return synced.error();
   co_return at;
 }
@@ -82,7 +82,7 @@ Task<Result<uint64_t>> write_rest(Client& client, HandleId id, std::optional<uin
     Result<uint64_t> at = co_await write_new(client, id, offset, std::move(rest), std::move(wanted), earlier.request);
     if (!at) done = at.error();
   } else {
-    done = co_await sync_if_wanted(client, id, InodeId(earlier.inode), earlier.request);
+    done = co_await sync_if_wanted(client, id, InodeId(earlier.inode), earlier.request, std::move(wanted));
   }
   co_return done ? Result<uint64_t>(earlier.second) : done.error();
 }
