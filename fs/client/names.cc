@@ -9,6 +9,7 @@
 namespace cairn {
 
 namespace {
+constexpr size_t kSeenMax = 64;
 constexpr size_t kSearchedMax = 1024;  // entries of a listing, for each file that is read or removed
 // Number of names that a listing without attributes returns in the time of one lookup.
 constexpr uint64_t kNamesOfOneQuestion = 200;
@@ -147,6 +148,17 @@ std::optional<InodeId> Names::placed(InodeId inode, const std::string& name) {
   const Inode* known = inodes_.find(entry->second.inode);
   if (!known || known->edition != entry->second.edition) return std::nullopt;
   return entry->second.inode;
+}
+
+void Names::saw(InodeId directory, std::string name, InodeId file) {
+  if (seen_.size() == kSeenMax) seen_.pop_back();
+  seen_.push_front({directory, std::move(name), file});
+}
+
+InodeId Names::last_seen(InodeId directory, const std::string& name) const {
+  const auto found =
+      std::ranges::find_if(seen_, [&](const Seen& one) { return one.directory == directory && one.name == name; });
+  return found == seen_.end() ? InodeId() : found->file;
 }
 
 // ---------------------------------------------------------------- directories that other mounts also change

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <set>
 #include <string>
@@ -47,6 +48,10 @@ class Names {
   void changed_since(const Attributes& directory, const std::vector<std::string>& names);
   // The inode of a name that the other placed() has stored, if its attributes are still valid. No value: unknown.
   std::optional<InodeId> placed(InodeId directory, const std::string& name);
+
+  // The last few files that lookups have found, also without a lease. The kernel looks a name up before it removes it.
+  void saw(InodeId directory, std::string name, InodeId file);
+  InodeId last_seen(InodeId directory, const std::string& name) const;  // 0: none
 
   // The inodes of about `count` known names. Each call continues where the previous one has stopped, and after the last
   // name begins again. Its time does not depend on the size of the directory.
@@ -92,6 +97,11 @@ class Names {
     FileType type = FileType::kRegular;
     uint64_t cookie = 0;
   };
+  struct Seen {
+    InodeId directory;
+    std::string name;
+    InodeId file;
+  };
   struct Name {
     bool certain = true;   // valid under the directory's lease; otherwise it may exist or not
     InodeId inode;         // 0: the name does not exist
@@ -136,6 +146,7 @@ class Names {
   uint64_t entries_max_;
   std::unordered_map<InodeId, Directory> directories_;
   std::multiset<std::pair<InodeId, std::string>> changing_;
+  std::deque<Seen> seen_;  // the newest first
   size_t names_ = 0;    // in all directories, plus the entries of listings
   uint64_t clock_ = 0;  // for `used`
 };

@@ -233,6 +233,19 @@ TEST_F(Kernels, ARemovalWithoutAnAnswerFreesTheFile) {
   EXPECT_TRUE(cluster_->simulator().run_until([&] { return kept() == 0; }, 10s));
 }
 
+TEST_F(Kernels, ARemovalOfAnUncachedNameWithoutAnAnswerFreesTheFile) {
+  start(settings(), {.request_timeout = 2s, .cache_entries = 0});
+  EXPECT_EQ(0, run(1, kernel(1).close(open(1, "/x"))));
+  cluster_->simulator().run_for(1s);
+  const auto removed = begin(0, kernel(0).unlink("/x"));
+  ASSERT_TRUE(cluster_->simulator().run_until([&] { return kept() == 1; }, 1s));
+  cluster_->block_masters_to(cluster_->mount_node(0));
+  cluster_->simulator().run_for(3s);
+  EXPECT_EQ(EIO, *removed);
+  cluster_->simulator().unblock_all();
+  EXPECT_TRUE(cluster_->simulator().run_until([&] { return kept() == 0; }, 10s));
+}
+
 TEST_F(Kernels, NamesOfADirectoryAreLookedUpAtOnce) {
   start(settings());
   auto one = begin(0, kernel(0).stat("/one")), other = begin(0, kernel(0).stat("/other"));

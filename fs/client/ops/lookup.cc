@@ -86,6 +86,7 @@ Task<Result<Entry>> lookup(Client& client, InodeId parent, std::string name) {
     client.view.hear(reply->parent, reply->parent_lease);
   }
   if (!reply->attributes.inode) co_return Entry{};
+  if (reply->attributes.type != FileType::kDirectory) client.names.saw(parent, name, reply->attributes.inode);
   const bool cached = client.view.hear(reply->attributes, reply->lease);
   if (cached) client.names.placed(parent, name, reply->attributes);
   Inode* inode = client.inodes.find(reply->attributes.inode);

@@ -49,6 +49,11 @@ class Changing {
   bool blind_ = false;
 };
 
+// The inode may have lost its last name, and the masters then keep it for this mount.
+void release_if_kept(Client& client, Inode& inode) {
+  if (inode.attributes.type != FileType::kDirectory && inode.counted == Counted::kNo) client.files.not_opened(inode);
+}
+
 void take_name(Client& client, const NameChange& change, const MutationReply& reply) {
   bool second = reply.new_parent.inode && change.directory == reply.new_parent.inode;
   const Attributes& directory = second ? reply.new_parent : reply.parent;
@@ -201,9 +206,10 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
     }
   }
   if (local) co_return std::move(*local);
+  const bool removes = std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RenameOp>(op);
+  const InodeId seen = removes ? client.names.last_seen(names.back().directory, names.back().name) : InodeId();
   Result<void> reported;
   if (client.escrow.any_limits() || !client.master.knows_actor()) reported = co_await report_sizes(client, op, inode);
-  const bool removes = std::holds_alternative<UnlinkOp>(op) || std::holds_alternative<RenameOp>(op);
   if (reported && removes && request != 0) reported = co_await check_earlier_changes(client, session);
   if (!reported) co_return reported.error();
   Changing changing(client, names, inode);
@@ -219,10 +225,9 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
     for (Inode* touched : changing.inodes()) {
       client.names.forget_listing(touched->id());
       client.inodes.forget(*touched);
-      // It may have lost its last name, and the masters then keep it for this mount.
-      bool kept = outcome_unknown(reply.code()) && touched->attributes.type != FileType::kDirectory;
-      if (kept && touched->counted == Counted::kNo) client.files.not_opened(*touched);
+      if (outcome_unknown(reply.code())) release_if_kept(client, *touched);
     }
+    if (seen && outcome_unknown(reply.code())) release_if_kept(client, client.inodes.get(seen));
     co_return reply;
   }
   for (const Attributes* file : {&reply->attributes, &reply->replaced}) {  // their names may not have been cached
