@@ -72,9 +72,9 @@ void KernelChannel::receive_init(std::string_view message) {
 }
 
 bool KernelChannel::receive_inherited() {
-  if (!requests_.next_inherited()) return false;
-  translate();
-  return true;
+  is_inherited_ = requests_.next_inherited();
+  if (is_inherited_) translate();
+  return is_inherited_;
 }
 
 void KernelChannel::translate() {

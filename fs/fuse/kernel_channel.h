@@ -65,6 +65,7 @@ class KernelChannel final : public KernelNotifications {
   void receive_init(std::string_view message);
   // Like accept(), for the next request of the previous process. False: none is left.
   bool receive_inherited();
+  bool is_inherited() const { return is_inherited_; }  // the last request
 
   // The last request that was received; valid until the next one.
   const fuse_in_header& header() const { return requests_.header(); }
@@ -146,6 +147,7 @@ class KernelChannel final : public KernelNotifications {
   uint32_t setxattr_flags_ = 0;
   bool extended_setxattr_ = false;
   bool expires_names_ = false;
+  bool is_inherited_ = false;
   bool checks_setattr_ = false;
   bool initialised_ = false;
 };

@@ -513,6 +513,7 @@ void Requests::handle_files(fuse_lowlevel_ops& ops) {
     if (how.way == PageTraffic::WriteWay::kDirect) how.sync = file->flags & O_SYNC;
     if (how.append && (file->flags & O_DSYNC) != 0) own.mount_.synced_appenders.insert(file->fh);
     how.o_direct = (file->flags & O_DIRECT) != 0 && how.way == PageTraffic::WriteWay::kDirect;
+    how.is_inherited = own.channel_.is_inherited();
     Buffer data = own.channel_.take_written();
     Reply reply = own.reply_to(request, nullptr, data.memory_bytes());
     own.start(fuse_ops::write(own.mount_, std::move(reply), InodeId(inode), file->fh, static_cast<uint64_t>(offset),

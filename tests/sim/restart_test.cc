@@ -3,11 +3,13 @@
 #include <cerrno>
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <linux/fuse.h>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "common/base/log.h"
+#include "tests/sim/keep_result.h"
 #include "tests/support/repetitions.h"
 #include "tests/support/sim_kernel_mount.h"
 
@@ -85,37 +87,63 @@ Task<void> work(SimKernel* kernel, SimKernel* other, bool* done) {
   *done = true;
 }
 
-// The process dies at point `fatal`; 0: never. Returns the number of points.
-uint64_t run(size_t masters, bool names_local, uint64_t fatal) {
+// Two mounts with kernels. The first one's process can be replaced.
+struct Mounts {
+  Mounts(size_t masters, bool names_local, SimWatchdog::Fate fate) : cluster(7, options(masters, names_local)) {
+    watchdog = std::make_unique<SimWatchdog>(cluster, 0, std::move(fate));
+    for (size_t mount = 0; mount < kernels.size(); ++mount) {
+      cluster.kernel_node(mount).start([this, mount](World& world) {
+        auto kernel = std::make_shared<SimKernel>(world, SimKernelSettings{.late_max = 0s, .evicts_one_in = 0});
+        kernels.at(mount) = kernel.get();
+        return kernel;
+      });
+    }
+    CHECK(cluster.start());
+    CHECK(cluster.simulator().run_until([this] { return kernels[0]->connected() && kernels[1]->connected(); }, 10s));
+  }
+
+  SimClusterOptions options(size_t masters, bool names_local) {
+    SimClusterOptions chosen{.masters = masters, .chunkservers = 2, .mounts = 2, .kernels = true};
+    chosen.client.names_local = names_local;
+    chosen.before_mount = [this](size_t mount, ClientOptions& client) {
+      if (mount == 0) watchdog->prepare(client);
+    };
+    chosen.on_mount = [this](size_t mount, World& world, FileSystem& fs) {
+      return std::make_unique<KernelMount>(world, fs, *kernels.at(mount), mount == 0 ? watchdog.get() : nullptr);
+    };
+    return chosen;
+  }
+
+  template <class T>
+  std::shared_ptr<std::optional<T>> begin(Task<T> call) {
+    auto result = std::make_shared<std::optional<T>>();
+    cluster.kernel_node(0).spawn(keep_result<T>(std::move(call), result));
+    return result;
+  }
+  template <class T>
+  T run(Task<T> call) {
+    const auto result = begin(std::move(call));
+    CHECK(cluster.simulator().run_until([&] { return result->has_value(); }, 8s));
+    return std::move(**result);
+  }
+
   std::unique_ptr<SimWatchdog> watchdog;
   std::array<SimKernel*, 2> kernels{};
-  SimClusterOptions options{.masters = masters, .chunkservers = 2, .mounts = 2, .kernels = true};
-  options.client.names_local = names_local;
-  options.before_mount = [&](size_t mount, ClientOptions& client) {
-    if (mount == 0) watchdog->prepare(client);
-  };
-  options.on_mount = [&](size_t mount, World& world, FileSystem& fs) {
-    return std::make_unique<KernelMount>(world, fs, *kernels.at(mount), mount == 0 ? watchdog.get() : nullptr);
-  };
-  SimCluster cluster(7, options);
+  SimCluster cluster;
+};
+
+// The process dies at point `fatal`; 0: never. Returns the number of points.
+uint64_t run(size_t masters, bool names_local, uint64_t fatal) {
   uint64_t points = 0;
-  watchdog = std::make_unique<SimWatchdog>(cluster, 0, [&]() -> std::optional<Duration> {
+  Mounts mounts(masters, names_local, [&]() -> std::optional<Duration> {
     if (++points != fatal) return std::nullopt;
     return fatal % 2 == 0 ? 1ms : 200ms;
   });
-  for (size_t mount = 0; mount < kernels.size(); ++mount) {
-    cluster.kernel_node(mount).start([&kernels, mount](World& world) {
-      auto kernel = std::make_shared<SimKernel>(world, SimKernelSettings{.late_max = 0s, .evicts_one_in = 0});
-      kernels.at(mount) = kernel.get();
-      return kernel;
-    });
-  }
-  CHECK(cluster.start());
-  CHECK(cluster.simulator().run_until([&] { return kernels[0]->connected() && kernels[1]->connected(); }, 10s));
   bool done = false;
-  cluster.kernel_node(0).spawn(work(kernels[0], kernels[1], &done));
-  EXPECT_TRUE(cluster.simulator().run_until([&] { return done; }, 8s)) << "waiting:" << kernels[0]->waiting();
-  EXPECT_EQ(fatal == 0 ? 0U : 1U, watchdog->restarts());
+  mounts.cluster.kernel_node(0).spawn(work(mounts.kernels[0], mounts.kernels[1], &done));
+  EXPECT_TRUE(mounts.cluster.simulator().run_until([&] { return done; }, 8s))
+      << "waiting:" << mounts.kernels[0]->waiting();
+  EXPECT_EQ(fatal == 0 ? 0U : 1U, mounts.watchdog->restarts());
   return points;
 }
 
@@ -142,6 +170,43 @@ TEST_P(Restart, ProgramDoesNotNoticeADeathWithThreeMasters) {
 }
 
 INSTANTIATE_TEST_SUITE_P(NamesLocal, Restart, testing::Bool());
+
+// As if memory were short.
+Task<int> evict_pages(SimKernel* kernel, const FilePtr& file) {
+  struct Message {
+    fuse_out_header header;
+    fuse_notify_inval_inode_out body;
+  };
+  const Message message{{.len = sizeof(Message), .error = FUSE_NOTIFY_INVAL_INODE}, {.ino = SimKernel::inode_of(file)}};
+  return kernel->notify({reinterpret_cast<const char*>(&message), sizeof(message)},
+                        std::make_shared<std::atomic<bool>>());
+}
+
+TEST(InheritedWrite, LeavesNoPageThatThePreviousProcessHasRead) {
+  bool dies = false;
+  Mounts mounts(1, false, [&] { return std::exchange(dies, false) ? std::optional<Duration>(1ms) : std::nullopt; });
+  SimKernel* const kernel = mounts.kernels[0];
+  const FilePtr file = mounts.run(opened(kernel, "/f", O_RDWR | O_CREAT));
+  ASSERT_EQ(0, mounts.run(written(kernel, file, 0, "old")));
+  ASSERT_EQ("old", mounts.run(content(mounts.kernels[1], "/f")));
+  mounts.cluster.simulator().run_for(3s);
+  ASSERT_EQ("old", mounts.run(content(mounts.kernels[1], "/f")));
+  ASSERT_EQ("old", mounts.run(kernel->read(file, 0, 3)).value);
+
+  mounts.cluster.mount_node(1).pause();  // the write waits for its lease
+  const auto write = mounts.begin(written(kernel, file, 0, "new"));
+  mounts.cluster.simulator().run_for(100ms);
+  ASSERT_EQ(0, mounts.run(evict_pages(kernel, file)));
+  ASSERT_EQ("old", mounts.run(kernel->read(file, 0, 3)).value);
+  dies = true;
+  (void)mounts.begin(kernel->stat("/missing"));
+  mounts.cluster.simulator().run_for(100ms);
+  ASSERT_EQ(1U, mounts.watchdog->restarts());
+  mounts.cluster.mount_node(1).resume();
+  ASSERT_TRUE(mounts.cluster.simulator().run_until([&] { return write->has_value(); }, 8s));
+  EXPECT_EQ(0, **write);
+  EXPECT_EQ("new", mounts.run(kernel->read(file, 0, 3)).value);
+}
 
 // Returns the time that the write has taken.
 Duration write_mib(SimCluster& cluster, FileSystem::HandleId handle) {

@@ -406,6 +406,8 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   inode->attributes_change();
   bool has_unused_pages = false;
   if (direct) has_unused_pages = co_await drop_bypassed_pages(mount, inode, {at, at + size}, how.o_direct);
+  // Only the previous process knew whether it had answered a READ of these pages with the old data.
+  if (how.is_inherited && !direct && !mapped) co_await mount.notifier.drop_pages(inode);
   if (!mapped) {
     inode->will_grow_to(range.end);
     co_await drop_cleared_page(mount, inode);

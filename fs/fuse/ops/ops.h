@@ -138,6 +138,7 @@ struct WriteHow {
   bool append = false;
   bool o_direct = false;
   bool kill_set_id = false;
+  bool is_inherited = false;  // from the mount's previous process
   int sync = 0;  // O_SYNC or O_DSYNC, if the kernel leaves that to the mount
   Caller caller;
 };
