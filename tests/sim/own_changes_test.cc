@@ -228,8 +228,11 @@ TEST(OwnChanges, AnotherMountFindsANewFileByItsNumber) {
   cluster.simulator().run_for(1s);
   const auto make_directory = [](FS& fs) { return fs.make_directory(kRootInode, "d", 0755, {}); };
   const InodeId top = cluster.run<Result<Entry>>(0, make_directory)->value().attributes.inode;
-  const auto make_below = [top](FS& fs) { return fs.make_directory(top, "new", 0755, {}); };
-  const InodeId made = cluster.run<Result<Entry>>(0, make_below)->value().attributes.inode;
+  InodeId made = top;
+  for (int depth = 0; depth < 3; ++depth) {
+    const auto make_below = [made](FS& fs) { return fs.make_directory(made, "new", 0755, {}); };
+    made = cluster.run<Result<Entry>>(0, make_below)->value().attributes.inode;
+  }
   ASSERT_FALSE(cluster.machine().get_attributes(made, ReadMode::kMayBlock)) << "it must be only in the journal";
   EXPECT_TRUE(*cluster.run<Result<AttributesView>>(1, [made](FS& fs) { return fs.get_attributes(made); }));
   const InodeId unused{made.value + 1};
