@@ -124,21 +124,7 @@ std::string command_for_one_seed(const CLI::App& app) {
   return command;
 }
 
-int run(int argc, char** argv) {
-  Arguments arguments;
-  CLI::App app("Runs random file operations on a simulated cluster with random faults, and checks what is read.");
-  app.add_option("--seed", arguments.seed, "First seed")->capture_default_str();
-  app.add_option("--count", arguments.count, "Number of seeds")->capture_default_str();
-  app.add_option("--masters", arguments.masters, "How many; 0: one, three or five, as the seed has it")
-      ->check(CLI::IsMember({0, 1, 3, 5}))
-      ->capture_default_str();
-  app.add_option("--steps", arguments.steps,
-                 "Operations of each worker (two workers a mount; with several masters they do twice as many)")
-      ->capture_default_str();
-  app.add_option("--faults", arguments.faults,
-                 "Kinds of faults, separated by commas: " + fault_names(kAllFaults) +
-                     "; none; all; default: " + fault_names(default_faults()))
-      ->capture_default_str();
+void add_modes(CLI::App& app, Arguments& arguments) {
   app.add_flag("--kernel", arguments.kernel,
                "Instead: applications on mounts with a model of the kernel, and what they may see");
   app.add_flag("--trees", arguments.trees, "Instead: snapshots, clones, a trash and a quota; with or without faults");
@@ -153,6 +139,22 @@ int run(int argc, char** argv) {
   app.add_flag("--recovery", arguments.recovery, "Instead: restore the metadata, with disks that return late");
   app.add_flag("--silence", arguments.silence, "Instead: mounts with kernels fall silent, and keep their sessions");
   app.add_flag("--fill", arguments.fill, "Instead: programs on several mounts fill a small cluster");
+}
+
+void add_options(CLI::App& app, Arguments& arguments) {
+  app.add_option("--seed", arguments.seed, "First seed")->capture_default_str();
+  app.add_option("--count", arguments.count, "Number of seeds")->capture_default_str();
+  app.add_option("--masters", arguments.masters, "How many; 0: one, three or five, as the seed has it")
+      ->check(CLI::IsMember({0, 1, 3, 5}))
+      ->capture_default_str();
+  app.add_option("--steps", arguments.steps,
+                 "Operations of each worker (two workers a mount; with several masters they do twice as many)")
+      ->capture_default_str();
+  app.add_option("--faults", arguments.faults,
+                 "Kinds of faults, separated by commas: " + fault_names(kAllFaults) +
+                     "; none; all; default: " + fault_names(default_faults()))
+      ->capture_default_str();
+  add_modes(app, arguments);
   app.add_option("--bound", arguments.bound,
                  "With --kernel: seconds that a call may take (default: what the worst faults may cost)");
   app.add_flag("--names", arguments.names, "Mounts change names locally, and report to the masters afterwards");
@@ -170,15 +172,11 @@ int run(int argc, char** argv) {
   app.add_flag("--trace", arguments.events, "Print each event of the simulator");
   app.add_flag("--twice", arguments.twice, "Run each seed twice; both must have the same trace");
   app.add_flag("--quiet", arguments.quiet, "Only seeds that fail, and the sum");
-  CLI11_PARSE(app, argc, argv);
+}
 
+WorkloadOptions options_of(const Arguments& arguments) {
   WorkloadOptions options;
   options.operations = arguments.steps;
-  if (!parse_faults(arguments.faults, options.faults)) {
-    fmt::print(stderr, "cairn_sim: --faults {}: known are {}, none, all, default\n", arguments.faults,
-               fault_names(kAllFaults));
-    return 2;
-  }
   options.events = arguments.events;
   options.masters = arguments.masters;
   options.copies = arguments.copies;
@@ -194,6 +192,21 @@ int run(int argc, char** argv) {
     options.story = [](std::string_view line) { fmt::print(stderr, "{}\n", line); };
   } else {
     set_log_level(LogLevel::kOff);
+  }
+  return options;
+}
+
+int run(int argc, char** argv) {
+  Arguments arguments;
+  CLI::App app("Runs random file operations on a simulated cluster with random faults, and checks what is read.");
+  add_options(app, arguments);
+  CLI11_PARSE(app, argc, argv);
+
+  WorkloadOptions options = options_of(arguments);
+  if (!parse_faults(arguments.faults, options.faults)) {
+    fmt::print(stderr, "cairn_sim: --faults {}: known are {}, none, all, default\n", arguments.faults,
+               fault_names(kAllFaults));
+    return 2;
   }
   uint64_t failed = 0;
   std::map<std::string, uint64_t> counts;
