@@ -76,7 +76,7 @@ Task<void> LossWitness::hold(std::shared_ptr<LossWitness> self) {
   Random& random = *self->random_;
   self->silent_until_ = parts.simulator.now() + parts.silence;
   if (prepared) {
-    if (random.chance(3, 4)) parts.rival.spawn(compete(self));
+    if (random.chance(3, 4) && parts.rival.running()) parts.rival.spawn(compete(self));
     const bool is_eager = random.chance(1, 2);  // its first call waits in the silent mount
     while (parts.simulator.now() < self->silent_until_ && !(is_eager && self->is_replaced_))
       co_await sleep_on(parts.holder, 100ms);
