@@ -130,6 +130,7 @@ Task<void> KernelRun::do_append(Worker& worker) {
   }
   const FileHistoryPtr history = changeable(file);
   if (!history) co_return;
+  history->was_synced |= (SimKernel::flags_of(file) & O_SYNC) != 0;
   FileHistory::Appends& appends = history->appends;
   if (appends.calls.empty()) {
     const std::vector<uint64_t> sizes = history->size.possible(now());
@@ -289,7 +290,7 @@ Task<void> KernelRun::do_copy(Worker& worker) {
   if (known) done = co_await vfs.copy(from, to, cells.offset(), cells.bytes());
   const bool is_short = done && done.value.bytes != cells.bytes();
   ++result_.counts[is_short ? "short copies" : done.value.by_mount ? "clones" : "copies by the kernel"];
-  if (source->lost || call->may_be_old || mounted_[worker.mount].stopped) {
+  if (source->lost || call->may_be_old || may_have_old_pages(worker.mount)) {
     target->lost = true;
   } else if (!source->is_known_at(call->begin) || (is_short && gaps_.excuse(Gap::kShortCopy))) {
     spoil(*target);
@@ -304,7 +305,7 @@ Task<void> KernelRun::do_set_time(Worker& worker) {
   const FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
   if (!history) co_return;
   const FileUse use = use_of(FileUse::Kind::kSetAttributes, worker, *history, {});
-  if (avoids(use)) co_return;
+  if (avoids(use) || (options_.restarts && history->was_synced && gaps_.avoids(Gap::kTimeAfterDeadWriter))) co_return;
   const uint64_t number = next_write_++;
   const CallPtr call = begin(worker.mount, fmt::format("utime {} inode {}", number, history->inode));
   call->restores_size = true;

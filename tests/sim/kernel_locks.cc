@@ -111,9 +111,9 @@ Task<void> KernelRun::do_lock(Worker& worker) {
 }
 
 std::string KernelRun::check_refusal(const Call& call, const LockHistory::Wanted& asked) {
-  const std::optional<Gap> gap = locks_.lingering(asked, call.begin, now(), true);
+  const bool is_released = locks_.lingering(asked, call.begin, now(), true).has_value();
   const std::string wrong = locks_.refused(call.lock, now());
-  return gap && !gaps_.excuse(*gap) ? "only a released lock is in its way" : wrong;
+  return is_released ? "only a released lock is in its way" : wrong;
 }
 
 Task<void> KernelRun::let_go_later(CallPtr call) {

@@ -12,7 +12,6 @@ namespace cairn {
 namespace {
 using namespace std::chrono_literals;
 constexpr Duration kHappensWithin = 30s;  // a request without a reply
-constexpr Duration kGivesUp = 59s;        // slightly less than a request's timeout
 }  // namespace
 
 // ---- calls
@@ -23,7 +22,7 @@ KernelRun::CallPtr KernelRun::begin(size_t mount, std::string what) {
   call->mount = mount;
   call->what = fmt::format("{} on mount{}", what, mount);
   call->begin = now();
-  call->may_be_old = mounted_[mount].stopped;
+  call->may_be_old = may_have_old_pages(mount);
   calls_[call->number] = call;
   result_.count_call(what);
   tell("  " + std::to_string(call->number) + " begins: " + call->what);
@@ -55,7 +54,7 @@ void KernelRun::change(const CallPtr& call, Register& target, uint64_t value, st
 
 bool KernelRun::end(const CallPtr& call, int error, std::initializer_list<int> refused, uint64_t made) {
   calls_.erase(call->number);
-  call->may_be_old = call->may_be_old || mounted_[call->mount].stopped;
+  call->may_be_old = call->may_be_old || may_have_old_pages(call->mount);
   result_.longest = std::max(result_.longest, now() - call->begin);
   tell(fmt::format("  {} ends: {} {}", call->number, call->what, error == 0 ? "" : std::strerror(error)));
   TimePoint horizon = call->begin;
@@ -93,12 +92,7 @@ bool KernelRun::end(const CallPtr& call, int error, std::initializer_list<int> r
   bool of_locks = error == EIO && call->file != 0 && locks_.told(call->file);
   of_locks = of_locks || (error == EIO && locks_.may_need_lock(call->changes_through));
   ++result_.errors;
-  // If a single master dies repeatedly, the session of a dead mount does not end, and requests that wait for that may
-  // fail after 60 s.
-  bool restless = !options_.hard && error == EIO && now() - call->begin >= kGivesUp &&
-                  std::ranges::count_if(masters_changed_, [&](TimePoint when) { return when > call->begin; }) >= 3;
-  if (!may_fail(error) && !of_locks && !(restless && gaps_.excuse(Gap::kBlockedByDeadMount)))
-    fail(call->what + ": " + std::strerror(error));
+  if (!may_fail(error) && !of_locks) fail(call->what + ": " + std::strerror(error));
   return false;
 }
 
@@ -222,11 +216,8 @@ Task<void> KernelRun::do_close(Worker& worker) {
   });
   if (!flushes && other != worker.locked.end()) {
     const Locked all{other->file, {.kind = SimKernel::Lock::Kind::kProcess, .process = process, .type = F_UNLCK}};
-    if (gaps_.avoids(Gap::kIgnoredClose)) {
-      co_await unlock(worker, all);
-    } else {
-      (void)gaps_.excuse(Gap::kIgnoredClose);
-    }
+    gaps_.always_avoid(Gap::kIgnoredClose);
+    co_await unlock(worker, all);
   }
   CallPtr call = begin(worker.mount, "close inode " + std::to_string(inode));
   if (flushes) through(call, file);
@@ -383,6 +374,7 @@ Task<void> KernelRun::do_fsync(Worker& worker) {
   if (!history) co_return;
   CallPtr call = begin(worker.mount, "fsync inode " + std::to_string(history->inode));
   through(call, file);
+  history->was_synced = true;
   int error = co_await kernel(worker.mount)->fsync(file);
   auto written = history->written.find(worker.mount);
   bool all = written != history->written.end() && written->second < call->begin;

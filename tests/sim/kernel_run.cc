@@ -439,7 +439,6 @@ void KernelRun::crash_mount(size_t mount) {
 }
 
 void KernelRun::master_changes() {
-  masters_changed_.push_back(now());
   locks_.masters_changed(now());
   dead_sessions_.master_starts(now());
 }
@@ -463,9 +462,19 @@ void KernelRun::ill_until(size_t mount, Duration duration) {
 // the previous one if the mount had no time to reconnect in between.
 Duration KernelRun::silence_mount(size_t mount, Duration duration) {
   Mounted& mounted = mounted_[mount];
-  if (now() > mounted.silent_until + kReconnect) mounted.silent_since = now();
+  if (now() > mounted.silent_until + kReconnect) {
+    mounted.silent_since = now();
+    mounted.was_cut_off = false;
+  }
   mounted.silent_until = now() + duration;
   return mounted.silent_until - mounted.silent_since;
+}
+
+// A silent mount hears no recall, and its kernel reads cached pages without a request.
+bool KernelRun::may_have_old_pages(size_t mount) {
+  const Mounted& mounted = mounted_[mount];
+  const bool is_unheard = now() > mounted.silent_since + kShort && now() < mounted.silent_until + kReconnect;
+  return mounted.stopped || (mounted.was_cut_off && is_unheard);
 }
 
 void KernelRun::stop_mount(size_t mount, Duration duration) {
@@ -484,7 +493,10 @@ void KernelRun::stop_mount(size_t mount, Duration duration) {
 
 void KernelRun::cut_mount(size_t mount, Duration duration) {
   SimNode& node = cluster_.mount_node(mount);
-  if (silence_mount(mount, duration) > kShort) ill_until(mount, duration);
+  if (silence_mount(mount, duration) > kShort) {
+    ill_until(mount, duration);
+    mounted_[mount].was_cut_off = true;
+  }
   for (size_t master : cluster_.wanted_masters())
     cluster_.simulator().block(node, cluster_.master(master));
   later(duration, [this, &node] {

@@ -62,7 +62,7 @@ class KernelRun {
     size_t mount = 0;
     std::string what;
     TimePoint begin{};
-    bool may_be_old = false;  // the process was stopped, so its kernel may have old pages
+    bool may_be_old = false;  // see may_have_old_pages()
     // After chmod, utime and link, the kernel takes the size of the reply, however late that is.
     bool restores_size = false;
     TimePoint restored_from = kNever;  // the earliest begin of such a call that has ended during this one
@@ -125,6 +125,7 @@ class KernelRun {
   void crash_mount(size_t mount);
   Duration silence_mount(size_t mount, Duration duration);
   Duration vary_lapse(Duration duration);
+  bool may_have_old_pages(size_t mount);
   void stop_mount(size_t mount, Duration duration);
   void cut_mount(size_t mount, Duration duration);
   void data_may_be_lost(size_t mount, TimePoint calm_since);
@@ -296,6 +297,7 @@ class KernelRun {
     SessionId session;
     bool ill = false;                          // its session may end, and lose data that is not durable
     TimePoint silent_since{}, silent_until{};  // when it last could not reach the masters
+    bool was_cut_off = false;                  // in that silence, for long
   };
   std::vector<Mounted> mounted_;
   struct Told {  // a change that was acknowledged
@@ -317,7 +319,6 @@ class KernelRun {
   TimePoint outage_end_{};      // of the last one
   Duration outage_time_{};      // of all
   TimePoint may_fail_until_{};  // until then, a session may have ended and lost data that was not durable
-  std::vector<TimePoint> masters_changed_;
   uint64_t next_write_ = 1;
   std::string failure_;
   RunResult result_;

@@ -121,6 +121,7 @@ Task<void> KernelRun::do_store(Worker& worker) {
     const Step step = next_step(worker);
     if (std::ranges::find(kMeeting, step) != kMeeting.end()) co_await (this->*step)(worker);
   }
+  history->was_synced = true;
   if (error == 0) error = co_await vfs.fsync(file);
   if (may_miss) {
     for (const Change& one : std::exchange(call->changes, {}))

@@ -1,4 +1,4 @@
-// The known gaps of docs/limits.md for which an oracle may accept a wrong result. tests/sim/gaps.cc has the line and
+// The known gaps of docs/limits.md that an oracle excuses, or a workload avoids. tests/sim/gaps.cc has the line and
 // the ceiling of each. Only a fault of Linux that a real run shows may add one (docs/decisions/074-strict-seeds.md).
 #pragma once
 
@@ -38,8 +38,6 @@ enum class Gap : uint8_t {
   // Exports
   kLossInMove,
   kLossBesideExportChange,
-  kCachedView,
-  kMappedOwner,
   kRootMovesIntoExport,
   kRemovedFileRefused,
   kRemovedFileIgnored,
@@ -49,10 +47,8 @@ enum class Gap : uint8_t {
   kWriteWaitsForSpace,
   // Recovery of the metadata
   kOldDataInHole,
-  kSharedDataDeleted,
   kSnapshotReturns,
   kWritesPastTruncation,
-  kLateDiskCountsAsLost,
   kLateParts,
   kNewerDataGivenUp,
 };

@@ -98,8 +98,9 @@ std::multimap<uint64_t, Content> DiskContents::versions_on(const DiskSet& disks,
   return versions;
 }
 
-bool DiskContents::hold(const DiskSet& disks, Data data) const {
-  return std::ranges::any_of(versions_on(disks, data.chunk), [&](auto& one) { return has_newest(one.second, data); });
+bool DiskContents::hold(const DiskSet& disks, Data data, uint64_t version_min) const {
+  return std::ranges::any_of(versions_on(disks, data.chunk),
+                             [&](const auto& one) { return one.first >= version_min && has_newest(one.second, data); });
 }
 
 bool DiskContents::serve_version(const DiskSet& disks, Data data, uint64_t version) const {

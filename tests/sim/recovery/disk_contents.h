@@ -38,7 +38,7 @@ class DiskContents {
   std::set<ChunkId> chunks_on(const DiskSet& disks) const;
 
   // Whether these disks have a copy with the data, or enough parts.
-  bool hold(const DiskSet& disks, Data data) const;
+  bool hold(const DiskSet& disks, Data data, uint64_t version_min = 0) const;
   // The same, in the highest version that all disks together could serve.
   bool serve(const DiskSet& disks, Data data) const;
   bool serve_version(const DiskSet& disks, Data data, uint64_t version) const;

@@ -243,15 +243,11 @@ void FileJudge::expect_rescue(InodeId inode, const JudgedFile& file, const Resto
   const bool stayed_open = std::ranges::adjacent_find(file.states, cuts_open_chunk) != file.states.end();
   const bool may_end_at_cut = was_open || stayed_open || !disks_.has_copy(last->data());
   const size_t uncut_cells = may_end_at_cut ? std::min(cells, file.cut) : cells;
-  const bool is_in_backup = !was_missed && written->ended_ns <= restored.as_of_ns;
-  rescued_.push_back({inode, static_cast<size_t>(written - file.states.data()), cells, uncut_cells, is_in_backup});
+  rescued_.push_back({inode, static_cast<size_t>(written - file.states.data()), cells, uncut_cells});
 }
 
 void FileJudge::check_rescued(const std::map<InodeId, Content>& read) {
   for (const Rescued& rescued : std::exchange(rescued_, {})) {
-    // Such a file must be readable at the end.
-    const bool counts_as_lost = rescued.is_in_backup && !read.contains(rescued.inode) && files_.at(rescued.inode).due;
-    if (counts_as_lost && gaps_.excuse(Gap::kLateDiskCountsAsLost)) continue;
     const auto has_data = [&](const auto& found, size_t cells) {
       if (found.first != rescued.inode && !is_set_aside(files_.at(found.first).path, rescued.inode)) return false;
       return std::ranges::any_of(files_.at(rescued.inode).states | std::views::drop(rescued.state), [&](auto& state) {
@@ -287,7 +283,9 @@ void FileJudge::accept(const Machine& machine) {
   for (auto& [inode, file] : files_) {
     file.needs_late_parts = lacks_parts(file, machine);
     // A file that was deleted or truncated returns only with the data that the disks still have.
-    if (file.needs_late_parts && !disks_.hold(disks_.all(), *file.due)) file.due.reset();
+    if (!file.needs_late_parts) continue;
+    const uint64_t recorded = machine.chunk_uncached(file.due->chunk).value_or(ChunkRecord()).version;
+    if (!disks_.hold(disks_.all(), *file.due, file.due->newest == 0 ? recorded : 0)) file.due.reset();
   }
 }
 
@@ -393,15 +391,6 @@ void FileJudge::check_disks() {
     if (disks_.hold(disks_.all(), data)) continue;
     const bool is_overtaken = !adopted_.contains(inode) && (was_bumped(data.chunk) || bumped_.contains(data.chunk));
     if (is_overtaken && gaps_.excuse(Gap::kNewerDataGivenUp)) continue;
-    // A lost snapshot or clone, whose chunk only a deleted file still had in the restored metadata.
-    const auto was_deleted_with_chunk = [&data](const JudgedFile& other) {
-      return !other.exists && other.states.back().cause == Cause::kDelete && has_chunk(other, data.chunk);
-    };
-    const FileState* last = last_change(files_.at(inode));
-    const bool may_be_lost = !files_.at(inode).exists || (last != nullptr && last->era == era_);  // before restore()
-    if (may_be_lost && std::ranges::any_of(files_ | std::views::values, was_deleted_with_chunk) &&
-        gaps_.excuse(Gap::kSharedDataDeleted))
-      continue;
     record_.fail("the newest data was deleted: " + describe(inode));
   }
   // A late replica replaces a chunk that has no copy.

@@ -112,7 +112,6 @@ class FileJudge {
     InodeId inode;
     size_t state = 0, cells = 0;
     size_t uncut_cells = 0;  // those before an earlier truncation
-    bool is_in_backup = false;
   };
   void choose_states(JudgedFile& file, const RestoredMetadata& restored, bool existed);
   void expect_rescue(InodeId inode, const JudgedFile& file, const RestoredMetadata& restored);

@@ -247,24 +247,19 @@ void FileCalls::end_removal(const Call& call, File& file, uint64_t from) {
   const auto has_trash = [from](const Rules* rules) { return rules->has_trash(directory_of(from)); };
   if (std::ranges::all_of(scene_.rules.since(call.rules_mark), has_trash)) file.trash_of = directory_of(from);
   file.removal_mark = call.rules_mark;
-  if (file.place() == 0) file.ignored.merge(ignored_mounts(file, from));
 }
 
-// The mounts whose open handle a new leader may have ignored.
-std::set<size_t> FileCalls::ignored_mounts(const File& file, uint64_t place) const {
-  std::set<size_t> mounts;
+// A new leader ignores the open handle of a mount that may not see the file.
+bool FileCalls::avoids_removal(const File& file) {
   for (size_t mount = 0; mount < kMounts && scene_.may_have_new_leader; ++mount) {
     const auto hides = [&](const Rules* rules) {
-      return !rules->refusals(mount, directory_of(place), Need::kSee).empty();
+      return !rules->refusals(mount, directory_of(file.place()), Need::kSee).empty();
     };
     const bool is_open = scene_.mounts[mount].handles.contains(file.number);
-    if (is_open && std::ranges::any_of(scene_.rules.since(file.creation_mark), hides)) mounts.insert(mount);
+    if (is_open && std::ranges::any_of(scene_.rules.since(file.creation_mark), hides))
+      return scene_.gaps.avoids(Gap::kRemovedFileIgnored);
   }
-  return mounts;
-}
-
-bool FileCalls::avoids_removal(const File& file) {
-  return !ignored_mounts(file, file.place()).empty() && scene_.gaps.avoids(Gap::kRemovedFileIgnored);
+  return false;
 }
 
 Task<void> FileCalls::replace(size_t mount, File* file, File* replaced) {

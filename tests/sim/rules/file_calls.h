@@ -35,7 +35,6 @@ class FileCalls {
   Task<Result<void>> rename(size_t mount, File* file, uint64_t to);
   // For a call that changes the content, and needs the file's first `cells` to exist.
   Verdict content_verdict(const Call& call, const File& file, size_t cells, const Result<void>& done) const;
-  std::set<size_t> ignored_mounts(const File& file, uint64_t place) const;
   void end_change(const Call& call, File& file, const Result<void>& done, Verdict verdict);
   Task<Result<void>> sync_file(Call call, File* file, bool* is_open);
 

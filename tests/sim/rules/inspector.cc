@@ -60,8 +60,7 @@ Task<Result<uint64_t>> Inspector::find_place(File* file) {
     scene_.apply_dangers();
     const Attributes& attributes = found->attributes;
     if (!attributes.inode || (file->inode && file->inode != attributes.inode)) continue;
-    if (file->inode && file->owner != attributes.uid &&
-        !(file->owner == 0 && file->may_be_mapped && scene_.gaps.excuse(Gap::kMappedOwner)))
+    if (file->inode && file->owner != attributes.uid && !(file->owner == 0 && file->may_be_mapped))
       scene_.fail(fmt::format("file {} belongs to {}, not to {}", file->number, attributes.uid, file->owner));
     std::tie(file->inode, file->owner) = std::tie(attributes.inode, attributes.uid);
     co_return place;
@@ -94,8 +93,7 @@ Task<void> Inspector::read(size_t mount, File* file) {
   Verdict verdict =
       scene_.verdict(call, [&](const Rules& rules) { return rules.refusals(mount, directory, Need::kSee); });
   // A mount that has missed a command may still read from its cache (docs/security.md).
-  if (values && !verdict.may_pass)
-    verdict.may_pass = scene_.mounts[mount].is_late || !file->has_sure_place() || scene_.gaps.excuse(Gap::kCachedView);
+  if (values && !verdict.may_pass) verdict.may_pass = scene_.mounts[mount].is_late || !file->has_sure_place();
   if (!file->has_sure_place()) verdict.refusals.insert(ErrorCode::kStale);
   scene_.end(call, outcome_of(values), verdict, file->witness());
   file->user.reset();

@@ -96,7 +96,7 @@ void Scene::may_lose(File& file, size_t mount, uint64_t since, std::optional<Gap
   if (since == 0) witnesses.insert({file.witness(), Witness()});  // the mount may also lose times
   for (const Witness& witness : witnesses)
     mounts[mount].suspected[witness] = order;
-  if (mount != file.creator || file.history.has_sure_creation() || gaps.is_strict()) return;
+  if (mount != file.creator || file.history.has_sure_creation()) return;
   for (const Rules* one : rules.since(file.creation_mark))
     file.may_be_mapped |= one->export_for(mount, file.first_directory) == Export::kSquashed;
 }
@@ -105,8 +105,6 @@ void Scene::apply_dangers() {
   for (File& file : files) {
     for (const auto& [mount, since] : file.squashed)
       may_lose(file, mount, since, Gap::kRootMovesIntoExport);
-    for (const size_t mount : file.ignored)
-      may_lose(file, mount, 0, Gap::kRemovedFileIgnored);
     for (const auto& [mount, move] : std::exchange(file.moves, {})) {
       if (rules.export_varies(move.rules_mark, mount, move.directory))
         may_lose(file, mount, 0, Gap::kLossBesideExportChange);

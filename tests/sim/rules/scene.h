@@ -31,8 +31,8 @@ struct File {
   size_t number = 0;
   InodeId inode = {};  // 0: its creation has failed
   uint32_t owner = 0;
-  // A mount that reports a new file only after its export has begun to map root creates it as that user
-  // (Gap::kMappedOwner). So root's file may have either owner.
+  // A mount that has missed its time to write back reports a new file under the new export (docs/security.md). If that
+  // maps root, root's file may have either owner.
   bool may_be_mapped = false;
   size_t creator = 0, first_directory = 0, creation_mark = 0;
   FileHistory history = {};
@@ -49,8 +49,6 @@ struct File {
     bool has_ended = false;  // it then counts until that change has ended, too
   };
   std::map<size_t, Move> moves = {};  // by mount
-  // The mounts whose open handle may not have kept the removed file, because a new leader ignored it.
-  std::set<size_t> ignored = {};
 
   Witness witness() const { return {Witness::Kind::kFile, number}; }
   bool has_sure_place() const { return history.possible(kPlace).size() == 1; }
