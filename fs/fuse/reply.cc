@@ -208,7 +208,7 @@ void Reply::limit_ends() {
 }
 
 bool Reply::tries_again() const {
-  return gate_->stale_.tries_again(caller(), clock_->now());
+  return gate_->stale_.may_try_again(caller(), clock_->now());
 }
 
 bool Reply::tries_name_again(int tag) const {
@@ -231,6 +231,7 @@ fuse_req* Reply::take(int error_number, size_t bytes) {
   CHECK(wanted());  // otherwise it is answered twice
   if (what_.may_change && gate_->before_change_returns_) gate_->before_change_returns_();
   const TimePoint now = clock_->now();
+  gate_->stale_.answered(started_, now);
   if (what_.seconds) what_.seconds->observe(seconds_of(now - started_));
   if (what_.activity)
     what_.activity->ended(what_.call, now - started_, now, error_number, static_cast<uint32_t>(bytes));

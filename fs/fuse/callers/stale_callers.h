@@ -34,13 +34,25 @@ class StaleCallers {
     auto found = threads_.find(thread);
     return found != threads_.end() && now - found->second <= kAgain;
   }
+  // The kernel may have held a thread behind this request, for example with a directory's lock.
+  void answered(TimePoint started, TimePoint now) {
+    if (now - started < kSlow || (started > slow_from_ && now - slow_until_ < kSlow)) return;
+    slow_from_ = started;
+    slow_until_ = now;
+  }
+  // Like tries_again(), but the time of the last slow request does not count.
+  bool may_try_again(int thread, TimePoint now) const {
+    return tries_again(thread, now) || (now - slow_until_ <= kAgain && tries_again(thread, slow_from_));
+  }
   size_t size() const { return threads_.size(); }
 
  private:
   static constexpr size_t kThreadsMax = 1024;
   // Short, because such lookups are slow. The calls that are repeated have been waiting for this process.
   static constexpr Duration kAllAgain = std::chrono::milliseconds(200);
+  static constexpr Duration kSlow = std::chrono::milliseconds(500);
   TimePoint all_until_{};
+  TimePoint slow_from_{}, slow_until_{};
   std::unordered_map<int, TimePoint> threads_;  // when they last got it
 };
 

@@ -17,6 +17,20 @@ TEST(StaleCallers, TryAgainForAMomentUnlessTheyHaveOpenedSomething) {
   EXPECT_FALSE(callers.tries_again(7, kNow));
 }
 
+TEST(StaleCallers, MayHaveWaitedBehindASlowRequest) {
+  constexpr Duration kAgain = StaleCallers::kAgain;
+  StaleCallers callers;
+  callers.told(6, kNow - 2 * kAgain);
+  callers.told(7, kNow);
+  const TimePoint answered = kNow + 5 * kAgain;
+  EXPECT_FALSE(callers.may_try_again(7, answered));
+  callers.answered(kNow, answered);
+  callers.answered(answered - kAgain, answered);
+  EXPECT_TRUE(callers.may_try_again(7, answered + kAgain));
+  EXPECT_FALSE(callers.may_try_again(7, answered + 2 * kAgain));
+  EXPECT_FALSE(callers.may_try_again(6, answered));
+}
+
 // Found by cairn_sim --kernel, seed 193.
 TEST(StaleCallers, ThoseOfAnotherSpaceOfProcessIdsAreNotToldApart) {
   StaleCallers callers;
