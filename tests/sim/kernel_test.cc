@@ -246,6 +246,29 @@ TEST_F(Kernels, ARemovalOfAnUncachedNameWithoutAnAnswerFreesTheFile) {
   EXPECT_TRUE(cluster_->simulator().run_until([&] { return kept() == 0; }, 10s));
 }
 
+// The kernel takes no size from an answer while a write extends the file.
+TEST_F(Kernels, AReadDuringALongWriteSeesAnotherMountsAppend) {
+  start(settings(), {.write_buffer_bytes = 2 * kMiB});
+  const SimKernel::FilePtr file = open(0, "/f", O_WRONLY | O_CREAT);
+  write(0, file, 0, "old");
+  const SimKernel::FilePtr reader = open(0, "/f", O_RDONLY), other = open(1, "/f");
+  write(1, other, 3, "new");
+  EXPECT_EQ(0, run(1, kernel(1).chmod("/f", 0640)));  // so the next answer must have the attributes, too
+  EXPECT_EQ(0, run(1, kernel(1).close(other)));
+  cluster_->simulator().run_for(5s);
+  for (size_t i = 0; i < cluster_->servers(); ++i)
+    cluster_->server(i).pause();
+  const auto written = begin(0, kernel(0).write(file, kSimPageBytes, std::string(8 * kMiB, 'x')));
+  cluster_->simulator().run_for(100ms);
+  ASSERT_FALSE(written->has_value());
+  const auto data = begin(0, kernel(0).read(reader, 3, 3));
+  cluster_->simulator().run_for(100ms);
+  for (size_t i = 0; i < cluster_->servers(); ++i)
+    cluster_->server(i).resume();
+  ASSERT_TRUE(cluster_->simulator().run_until([&] { return data->has_value() && written->has_value(); }, 20s));
+  EXPECT_EQ("new", data->value().value);
+}
+
 TEST_F(Kernels, NamesOfADirectoryAreLookedUpAtOnce) {
   start(settings());
   auto one = begin(0, kernel(0).stat("/one")), other = begin(0, kernel(0).stat("/other"));

@@ -72,10 +72,12 @@ Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_e
       view->valid_for = {};
     }
     const uint64_t size = view->attributes.size;
-    const bool may_lack_size = kernel.may_end_before(size) || kernel.is_being_written_to(size, reply.caller());
-    const bool needs_notice = end > 0 && may_lack_size && mount.answers.grows_by_notices(*known, view->attributes);
+    const auto may_lack = [&](uint64_t one) {
+      return kernel.may_end_before(one) || kernel.is_being_written_to(one, reply.caller());
+    };
+    const bool needs_notice = end > 0 && may_lack(size) && mount.answers.grows_by_notices(*known, view->attributes);
     end = std::min(end, size);
-    const bool extends = needs_notice || (needs_end && end > 0 && kernel.may_end_before(end));
+    const bool extends = needs_notice || (needs_end && end > 0 && may_lack(end));
     known->will_grow_to(size, extends && drops == 0);
     if (kernel.cleared_end() != 0 && drops++ < kDropsMax) {
       co_await drop_cleared_page(mount, known);  // a larger size would reveal its zeros
