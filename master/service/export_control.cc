@@ -193,7 +193,6 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
     const std::string client = rule.client;
     const InodeId directory = rule.directory;
     Result<ReplyBody> done = co_await core_.propose(SetExport{.rule = std::move(rule), .remove = request.remove});
-    withheld.clear();
     if (done.failed_with(ErrorCode::kNotFound))
       co_return Error(ErrorCode::kNotFound, place + " is not exported to " + client + ": see 'cairn export list'");
     if (done.failed_with(ErrorCode::kNoSpace))
@@ -210,6 +209,7 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
     Concerned mounts = co_await concerned(before, core_.machine().exports(), Listed::kLeased);
     for (SessionId session : mounts.other_name)
       sessions_.has_other_name(session);
+    withheld.clear();  // any earlier, a mount could get a directory, and create files there as its previous user
     reply.sessions = static_cast<uint32_t>(mounts.less.size());
     std::ranges::move(mounts.more, std::back_inserter(mounts.less));
     co_await recalls_.take_back(std::move(mounts.less), core_.world().clock().now() + kForgetWait);

@@ -163,6 +163,8 @@ cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 6 LONG 94 ARGS
 # Exports, claims and quotas change while mounts write.
 cairn_seeds_test(sim_rules_seeds PROGRAM cairn_sim SEED 1 COUNT 120 LONG 300 ARGS --trees --rules --masters 1)
 cairn_seeds_test(sim_rules_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 100 VARIANT ARGS --trees --rules --masters 3 --strict)
+# A mount asks for a directory just when its export begins to map root.
+cairn_seeds_test(sim_rules_new_user_seed PROGRAM cairn_sim SEED 3104370 COUNT 1 ARGS --trees --rules --strict)
 # Lists of changes: a reader follows the tree; and the whole list is compared with the tree after all kinds of faults.
 cairn_seeds_test(sim_changes_trees_seeds PROGRAM cairn_sim SEED 1 COUNT 4 LONG 30 VARIANT ARGS --trees --changes)
 cairn_seeds_test(sim_changes_seeds PROGRAM cairn_sim SEED 1 COUNT 6 LONG 64 ARGS --names --changes)
