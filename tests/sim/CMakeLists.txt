@@ -186,17 +186,17 @@ cairn_seeds_test(sim_operator_other_minimum_seed PROGRAM cairn_sim SEED 127 COUN
 # Drains or maintenances leave too few chunkservers for writers.
 cairn_seeds_test(sim_operator_few_takers_seed PROGRAM cairn_sim SEED 55 COUNT 1 ARGS --survival --operator)
 # The only copy of an open chunk is on a chunkserver that is drained.
-cairn_seeds_test(sim_operator_open_chunk_seed PROGRAM cairn_sim SEED 99 COUNT 1 ARGS --survival --operator)
+cairn_seeds_test(sim_operator_open_chunk_seed PROGRAM cairn_sim SEED 53 COUNT 1 ARGS --survival --operator)
 # Recoveries of the metadata, with disks that return late.
 cairn_seeds_test(sim_recovery_seeds PROGRAM cairn_sim SEED 1 COUNT 60 LONG 300 ARGS --recovery)
 # A lost file returns with a late replica.
-cairn_seeds_test(sim_late_replica_seed PROGRAM cairn_sim SEED 212 COUNT 1 ARGS --recovery)
+cairn_seeds_test(sim_late_replica_seed PROGRAM cairn_sim SEED 65 COUNT 1 ARGS --recovery --strict)
 # A running chunkserver has newer data at the acceptance.
-cairn_seeds_test(sim_newer_data_seed PROGRAM cairn_sim SEED 76 COUNT 1 ARGS --recovery)
+cairn_seeds_test(sim_newer_data_seed PROGRAM cairn_sim SEED 44 COUNT 1 ARGS --recovery --strict)
 # A replica is newer than its record.
 cairn_seeds_test(sim_too_new_replica_seed PROGRAM cairn_sim SEED 252 COUNT 1 ARGS --recovery)
 # The last backup is made while a writer's private copy has an id, but no record.
-cairn_seeds_test(sim_copy_during_backup_seed PROGRAM cairn_sim SEED 229 COUNT 1 ARGS --recovery)
+cairn_seeds_test(sim_copy_during_backup_seed PROGRAM cairn_sim SEED 9 COUNT 1 ARGS --recovery --strict)
 # The dump has a snapshot that is being deleted. One of its chunks then grows, and is coded again.
 cairn_seeds_test(sim_append_coded_again_seed PROGRAM cairn_sim SEED 914000059 COUNT 1 ARGS --recovery)
 cairn_seeds_test(sim_recovery_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 1 ARGS --recovery --strict --twice)
