@@ -12,6 +12,20 @@ namespace {
 using namespace std::chrono_literals;
 constexpr size_t kServersMin = 3;
 constexpr Duration kElectionMax = 60s;
+
+// Whether the only running copy of the file's open chunk is on a restarted machine. Writers then wait for another copy,
+// with or without a further stop.
+bool is_left_to_restarted(Scene& scene, InodeId file) {
+  const ChunkRecord chunk = scene.machine().layout(file, 0, 1, ReadMode::kMayBlock).value().at(0).chunk;
+  size_t running = 0, restarted = 0;
+  for (const size_t server : scene.servers.running()) {
+    const ReplicaRecord* replica = chunk.replica_on(scene.id_of(server));
+    if (replica == nullptr || replica->state != ReplicaState::kCurrent) continue;
+    ++running;
+    restarted += replica_verified(chunk, *replica, scene.machine().server(replica->server).value()) ? 0 : 1;
+  }
+  return running == 1 && restarted == 1 && chunk.redundancy().copies() > 1;
+}
 }  // namespace
 
 // ---- time
@@ -179,8 +193,11 @@ bool History::stop_if_allowed(const Numbers& stopping) {
   if (!claims_.allows_stop(stopping)) return false;
   scene_.result.count_fault("a stop that the masters allow");
   const std::set<InodeId> files = scene_.files_that_survive(loss_of(stopping));
-  const std::set<InodeId> writable =
+  std::set<InodeId> writable =
       scene_.writable_with(scene_.takers(kSpaceForWriters, stopping).size(), loss_of(stopping));
+  for (const UserFile& file : scene_.files.all()) {
+    if (writable.contains(file.inode) && is_left_to_restarted(scene_, file.inode)) writable.erase(file.inode);
+  }
   scene_.servers.stop(stopping);
   const std::string after = "after the allowed stop of " + loss_of(stopping).text();
   expect_readable(files, after);
