@@ -27,6 +27,8 @@ class HelpFormatter : public CLI::Formatter {
   }
 };
 
+constexpr size_t kShortFormMin = 3;  // letters
+
 // Finds the known word that is nearest to a mistyped one.
 class Suggestion {
  public:
@@ -35,7 +37,10 @@ class Suggestion {
 
   // `penalty`: for words that belong elsewhere on the command line.
   void consider(std::string_view known, std::string shown, size_t penalty = 0) {
-    const size_t distance = edit_distance(word_, known) + penalty;
+    const bool is_short_form = word_.size() >= kShortFormMin && known.starts_with(word_);
+    size_t distance = std::min<size_t>(edit_distance(word_, known), is_short_form ? 1 : SIZE_MAX) + penalty;
+    // People seldom mistype the first letter, and 'export' does not mean 'import'.
+    if (!known.starts_with(word_.substr(0, 1))) ++distance;
     if (distance >= limit_) return;
     limit_ = distance;
     shown_ = std::move(shown);

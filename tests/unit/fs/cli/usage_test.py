@@ -45,14 +45,16 @@ class Usage(unittest.TestCase):
 
     def test_mistyped_words_get_a_suggestion(self):
         for words, nearest in (("stauts", "'status'"), ("server drian x", "'drain'"), ("drain x", "'server drain'"), ("help goal st", "'set'"),
-                               ("status --jsn", "'--json'"), ("export add / --cleint=x", "'--client'"), ("--vesion", "'--version'")):
+                               ("status --jsn", "'--json'"), ("export add / --cleint=x", "'--client'"), ("--vesion", "'--version'"),
+                               ("local status --dir x", "'--directory'")):
             refused = cairn(*words.split())
             self.assertEqual((refused.returncode, refused.stdout), (2, ""), words)
             self.assertIn(f"did you mean {nearest}?", refused.stderr)
 
     def test_other_unknown_words_are_named(self):
         for words, texts in (("health", ["'health'", "status, "]), ("server", ["drain, undrain"]), ("status --everything", ["'--everything'"]),
-                             ("status please", ["'please'"]), ("goal set /x", ["goal is missing"]), ("goal set /x /y", ["'/y'"])):
+                             ("status please", ["'please'"]), ("goal set /x", ["goal is missing"]), ("goal set /x /y", ["'/y'"]),
+                             ("metadata export", ["dump, "])):
             refused = cairn(*words.split())
             self.assertEqual(refused.returncode, 2, words)
             self.assertNotIn("did you mean", refused.stderr)
