@@ -418,6 +418,8 @@ Result<void> LocalCluster::wait_for_servers(const ReportStep& report) const {
     Result<StatusReply> status = ask_and_wait(*addresses, StatusRequest{}, kLocalLimit, kMasterAttempt);
     const size_t alive = status ? static_cast<size_t>(std::ranges::count_if(status->servers, &ServerStatus::alive)) : 0;
     if (alive >= servers_.size()) return {};
+    if (status.failed_with(ErrorCode::kProtocol))
+      return Error(ErrorCode::kProtocol, "another release runs there: run 'cairn local down', and then try again");
     for (const Program& program : programs()) {
       ::waitpid(-1, nullptr, WNOHANG);  // reap programs that have ended: they are our children
       if (program.process && !is_zombie(program.process->pid)) continue;
