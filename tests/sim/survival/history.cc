@@ -18,7 +18,10 @@ constexpr Duration kElectionMax = 60s;
 bool is_left_to_restarted(Scene& scene, InodeId file) {
   const ChunkRecord chunk = scene.machine().layout(file, 0, 1, ReadMode::kMayBlock).value().at(0).chunk;
   size_t running = 0, restarted = 0;
-  for (const size_t server : scene.servers.running()) {
+  Numbers serving;
+  for (const Place& place : scene.servers.readable())
+    serving.insert(place.server);
+  for (const size_t server : serving) {
     const ReplicaRecord* replica = chunk.replica_on(scene.id_of(server));
     if (replica == nullptr || replica->state != ReplicaState::kCurrent) continue;
     ++running;
