@@ -105,7 +105,7 @@ struct FileHistory {
   std::map<uint64_t, Register> cells;
   bool lost = false;       // data that was not durable may be lost: do not check bytes and size any more
   bool was_synced = false;  // so a writer may be ahead of its commits
-  bool time_lost = false;  // a mount may have lost its session
+  bool time_lost = false;   // a mount may have lost its session
   TimePoint known_since{};  // kNever: a known gap has spoiled the file, until its next truncation to 0
   TimePoint spoiled_at{};
   bool mode_changed = false;
