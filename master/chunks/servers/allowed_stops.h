@@ -25,7 +25,7 @@ class AllowedStops {
   }
   void remove(const std::vector<ServerId>& group) { until_.erase(group); }
 
-  // Whether a group lacks the server `from`, and has all others that keep or get a copy. `to` may be 0.
+  // Whether the move would leave the chunk unreadable during the stop of a group. `to` is 0 if a copy is only dropped.
   bool forbid_move(const ChunkRecord& chunk, ServerId from, ServerId to, const auto& is_up, TimePoint now) const {
     return std::ranges::any_of(until_, [&](const auto& one) {
       const auto stops = [&one](ServerId server) { return contains(one.first, server); };
