@@ -84,6 +84,7 @@ void Administrator::recover(bool prefers_rescue) {
   scene_.pass(100ms);
   scene_.judge.lose_masters();
   absences_.set_stage("during a recovery");
+  if (scene_.judge.has_only_older_copy() && scene_.gaps.avoids(Gap::kNewerDataGivenUp)) absences_.return_all();
 
   Result<RescueResult> result = restore(restored.is_rescue);
   if (result && !result->left_out.empty() && scene_.random->chance(1, 4)) {

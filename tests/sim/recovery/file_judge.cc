@@ -148,6 +148,13 @@ std::set<InodeId> FileJudge::findable() const {
   return inodes;
 }
 
+bool FileJudge::has_only_older_copy() const {
+  return std::ranges::any_of(kept_ | std::views::values, [this](const Data& data) {
+    const auto is_older = [&](const auto& piece) { return piece.version < disks_.highest_version(data.chunk); };
+    return !disks_.hold(disks_.present(), data) && std::ranges::any_of(disks_.pieces_of(data.chunk), is_older);
+  });
+}
+
 void FileJudge::restore(const RestoredMetadata& restored, const std::map<InodeId, std::string>& paths, int64_t now_ns) {
   rescued_.clear();
   for (auto& [inode, file] : files_) {

@@ -90,6 +90,8 @@ class FileJudge {
   void lose_masters();
   // The files whose newest data is on running chunkservers.
   std::set<InodeId> findable() const;
+  // Whether a file's newest data is only on disks that are away, while an older copy or parts exist.
+  bool has_only_older_copy() const;
   // `paths`: all files of the restored metadata, except those in snapshots that had been deleted.
   void restore(const RestoredMetadata& restored, const std::map<InodeId, std::string>& paths, int64_t now_ns);
   // Call it after the first reads of all files, before any change.
