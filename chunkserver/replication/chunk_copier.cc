@@ -250,6 +250,8 @@ Task<std::vector<ChunkMapReply::Range>> ChunkCopier::keep_equal_blocks(RunPtr ru
 }
 
 Task<Result<void>> ChunkCopier::fetch_pieces(RunPtr run) {
+  // No worker would start, so none would end the wait below.
+  if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled, "the chunkserver is shutting down");
   run->workers = std::min(kCopyPiecesInFlight, run->pieces.size());
   for (size_t i = run->workers; i > 0; --i)
     tasks_.spawn(work(run));

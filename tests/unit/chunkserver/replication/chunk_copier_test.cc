@@ -154,6 +154,17 @@ TEST_F(ChunkCopierTest, SourceThatDiesLeavesNothingHalf) {
   EXPECT_TRUE(cluster_.bytes(1, 0, 16 * kMiB) == pattern(16 * kMiB, 1));
 }
 
+TEST_F(ChunkCopierTest, TargetStopsAtAnyMomentOfACopy) {
+  fill({0}, 0, 0, "data");
+  for (Duration delay = 0us; delay < 10ms && !cluster_.status(1); delay += 100us) {
+    const auto copy = cluster_.begin(1, cluster_.copy_order(0, 1), {}, 60s);
+    cluster_.sim().run_for(delay);
+    ASSERT_TRUE(cluster_.stop_server(1, 30s)) << "after " << delay / 1us << " us";
+    (void)cluster_.end(copy);
+    cluster_.restart_server(1, Crash::kProcess);
+  }
+}
+
 TEST_F(ChunkCopierTest, OrderedTwiceItIsMadeOnce) {
   fill({0}, 0, 0, pattern(4 * kMiB, 1));
   auto first = cluster_.begin(1, cluster_.copy_order(0, 1), {}, 60s);
