@@ -168,7 +168,8 @@ Task<void> SharedFiles::open_and_read(size_t mount, Name* name) {
   if (!scene_.end(call, file.error == ENOENT ? 0 : file.error, {scene_.loss_error(mount)})) co_return;
   expect(mount, "the inode of " + name->path, name->inode, began, file ? SimKernel::inode_of(file.value) : 0);
   if (!file) co_return;
-  co_await read(mount, file.value, false);
+  // The mount may have decided this open just before it was stopped.
+  co_await read(mount, file.value, began < scene_.mounts[mount].returned_at);
   std::vector<FilePtr>& open = readers_[mount].open;
   open.push_back(file.value);
   if (open.size() <= kKeptOpenMax) co_return;
