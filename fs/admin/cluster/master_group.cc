@@ -101,7 +101,8 @@ Task<void> GroupSearch::ask(Place* place) {
       seen.error = in_words(answer.error());
       if (answer.failed_with(ErrorCode::kCancelled)) seen.error = "no answer yet";
       if (seen.is_chunkserver) seen.error = "it is a chunkserver, not a master";
-      const bool refused = answer.failed_with(ErrorCode::kUnauthorized) || answer.failed_with(ErrorCode::kWrongCluster);
+      const bool refused = answer.failed_with(ErrorCode::kUnauthorized) ||
+                           answer.failed_with(ErrorCode::kWrongCluster) || answer.failed_with(ErrorCode::kProtocol);
       if (refused && !seen.is_chunkserver) refusal_ = answer.error();
     }
   } else {

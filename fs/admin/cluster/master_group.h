@@ -29,8 +29,8 @@ struct SeenGroup {
   std::optional<size_t> leader;      // index of the one with the highest term among those that report to lead
   uint64_t required = 0;             // a voter counts only if it has applied this entry
 
-  // Set if no master answered, and the certificates or this user's rights prevented a connection. The masters may well
-  // be running then.
+  // Set if no master answered, and the certificates, this user's rights or their release prevented a connection. The
+  // masters may well be running then.
   std::optional<Error> no_access;
 
   const MasterStatusReply* leading() const { return leader ? &*masters[*leader].says : nullptr; }
