@@ -243,7 +243,8 @@ Task<Result<void>> Sessions::wait_known(SessionId session, InodeId inode, InodeU
 Task<void> Sessions::log_owner(SessionId session) {
   const auto known = owners_.find(session);
   const Result<SessionRecord> record = core_.machine().session(session);
-  if (known == owners_.end() || !record || record->mountpoint.empty() || is_receiver(*record)) co_return;
+  // Commands and mirrors begin again after a silence. Their old sessions would only delay snapshots and `forget`.
+  if (known == owners_.end() || !record || !record->mountpoint.starts_with('/')) co_return;
   const Owner& now = known->second;
   SessionOwner owner{.certificate = now.certificate, .peer = now.peer, .role = std::to_underlying(now.role)};
   const std::optional<SessionOwner>& old = record->owner;

@@ -363,6 +363,13 @@ TEST_F(LapsesTest, AScheduleEndsASilentWriterOnlyAfterFiveMinutes) {
   EXPECT_FALSE(lives(anna_));
 }
 
+TEST_F(LapsesTest, TheSessionOfAMirrorsSenderEndsInstead) {
+  const SimClient sender(master_, "sender", "send");
+  fall_silent();
+  pass(2 * kSessionTime);
+  EXPECT_FALSE(lives(sender));
+}
+
 TEST_F(LapsesTest, MountingAgainEndsTheOldSession) {
   fall_silent();
   ASSERT_TRUE(bert_.ask(OpenSessionRequest{.host = "anna", .mountpoint = "/mnt"}));
