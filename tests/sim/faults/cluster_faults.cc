@@ -249,8 +249,9 @@ void ClusterFaults::flip_byte(SimNode& node) {
 // and then remembers no address.
 void ClusterFaults::disturb_lookups() {
   Simulator& simulator = cluster_.simulator();
-  // At the start, mounts have not looked up the chunkservers yet, and could not reach any of them.
-  const bool failing = random_.chance(1, 2) && !outages_.counts().empty();
+  // A mount that has just started has not looked up the chunkservers yet, and could not reach any of them.
+  const bool has_new_mount = outages_.counts().empty() || outages_.dead_sessions().left(outages_.now());
+  const bool failing = random_.chance(1, 2) && !has_new_mount;
   const Duration delay = failing && random_.chance(1, 2) ? Duration::zero() : 1s + some_time(random_, 6s);
   SimNode& node = outages_.any_node(true);
   run_.tell(
