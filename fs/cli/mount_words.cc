@@ -211,6 +211,8 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
   } else if (option == "names=local" || option == "names=sync" || option == "dirsync") {
     mount.client.names_local = option == "names=local";
     mount.chooses_names = false;
+  } else if (option == "jobs=groups" || option == "jobs=handles") {
+    mount.client.jobs_are_handles = option == "jobs=handles";
   } else if (option == "gate" || option == "nogate") {
     mount.wants_gate = option == "gate";
   } else if (option == "admin" || option == "noadmin") {

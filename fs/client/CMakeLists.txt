@@ -9,15 +9,16 @@ cairn_library(client
     idle_leases.cc
     inode.cc
     inodes.cc
+    jobs.cc
     kernel_reset.cc
     local_files.cc
-    lost_files.cc
     names.cc
     recall.cc
     session_loss.cc
     snapshot_reads.cc
     takeover.cc
     view.cc
+    withheld_files.cc
     ahead/fetched_pieces.cc
     ahead/sequential_reads.cc
     ahead/small_file_prefetcher.cc
@@ -70,6 +71,7 @@ cairn_library(client
     ops/read_link.cc
     ops/remove.cc
     ops/rename.cc
+    ops/save_withheld.cc
     ops/set_attributes.cc
     ops/sync.cc
     ops/trim.cc

@@ -51,8 +51,6 @@ Client::Client(World& world_in, ClientOptions options_in)
       journal(world, master, inodes),
       names(inodes, options.cache_entries),
       view(world.executor(), inodes, names, leases, access_times, tasks),
-      handles(memory),
-      lost_files(world.clock(), inodes),
       snapshot_reads(world.clock(), options, master, handles),
       files(world, master, leases, inodes, view, for_writers, for_readers, tasks),
       charges(master, leases, gate, escrow, inodes, names, view, files),
@@ -87,6 +85,7 @@ WriterShared Client::writer_dependencies() {
           .memory = write_memory,
           .kept_memory = kept_memory,
           .kept_bytes_max = options.write_buffer_bytes,
+          .keeps_writes = memory.enabled() || options.saves_files_as,
           .effects = effects,
           .ranges = ranges,
           .patience = master.patience(),
@@ -101,11 +100,12 @@ WriterShared Client::writer_dependencies() {
                 view.writer_gave_up(inode);
               },
           .lost =
-              [this](InodeId inode, ErrorCode cause) {
-                // Not for removed files. A file that the previous process has opened may have no attributes yet.
-                Inode* file = inodes.find(inode);
-                if (file && (file->attributes.nlink > 0 || file->attributes.ctime == 0)) inodes.lose_data(*file, cause);
-                if (file && file->writer()) file->writer()->sqlite_log().lose(file->sqlite_kind);
+              [this](InodeId inode, WriterShared::Lost what) {
+                if (Inode* file = inodes.find(inode)) data_lost(*file, what);
+              },
+          .withhold =
+              [this](InodeId inode) {
+                if (const Inode* file = inodes.find(inode)) withhold_data(*file);
               }};
 }
 
@@ -135,7 +135,9 @@ Takeover::Parts Client::takeover_dependencies() {
           .grants = grants,
           .journal = journal,
           .inodes = inodes,
+          .jobs = jobs,
           .handles = handles,
+          .withheld = withheld,
           .files = files,
           .orders = orders};
 }
@@ -150,7 +152,6 @@ SessionLoss::Parts Client::session_loss_dependencies() {
           .journal = journal,
           .inodes = inodes,
           .names = names,
-          .handles = handles,
           .files = files,
           .orders = orders,
           .takeover = takeover,
@@ -197,11 +198,10 @@ void Client::connect_parts() {
   leases.set_busy([this](const Inode& inode) { return idle_leases.is_busy(inode); });
   leases.set_inodes_in(std::bind_front(&Names::next_inodes, &names));
   locks.set_want_lease([this](InodeId inode) { tasks.spawn(ops::take_lease_for_locks(*this, inode)); });
-  inodes.on_loss([this](const Inode& inode, ErrorCode cause) {
-    ++losses_;
-    lost_files.add(inode, cause);
-  });
-  locks.on_lost([this](const auto& lost, const auto& ids) { handles.locks_lost(lost, ids, master.sessions_lapse()); });
+  master.set_fences([this](Author by) { return handles.check_fence(by); });
+  inodes.on_loss([this] { ++losses_; });
+  journal.on_lost(std::bind_front(&Client::changes_lost, this));
+  locks.on_lost(std::bind_front(&Handles::locks_lost, &handles));
 }
 
 Task<Result<void>> Client::start() {
@@ -236,6 +236,7 @@ Task<void> Client::begin(bool takes_over) {
   tasks.spawn(files.tell_closed());
   tasks.spawn(tidy_up());
   tasks.spawn(tell_access_times());
+  if (options.saves_files_as) tasks.spawn(save_files());
   if (!options.mountpoint.empty()) tasks.spawn(learn_size());
   has_begun_ = true;
   taken_over.notify_all();
@@ -321,10 +322,40 @@ void Client::note_loss(const Error& error) {
   if (!loss_) loss_ = error;
 }
 
+void Client::changes_lost(std::span<const Journal::Lost> changes) {
+  std::vector<WithheldFiles::Change> originals;
+  for (const auto& [op, inode, job] : changes) {
+    handles.change_lost(inode, job);
+    if (!saved_copies.contains(inode)) originals.push_back({.op = op, .inode = inode});
+  }
+  if (options.saves_files_as) withheld.add_changes(originals);
+}
+
+// A file that the previous process has opened may have no attributes yet.
+static bool has_name(const Inode& file) {
+  return file.attributes.nlink > 0 || file.attributes.ctime == 0;
+}
+
+void Client::data_lost(Inode& file, WriterShared::Lost what) {
+  std::vector<Author> authors;
+  if (file.writer() && what == WriterShared::Lost::kWrites) authors = file.writer()->take_authors();
+  if (has_name(file)) inodes.lose_data(file);
+  if (has_name(file) || file.has_handles()) handles.data_lost(file.id(), authors);
+}
+
+void Client::withhold_data(const Inode& file) {
+  if (!options.saves_files_as || !file.writer() || !has_name(file) || saved_copies.contains(file.id())) return;
+  Origin place = origins.place_of(file.id());
+  withheld.add_content(file.attributes, place.directory ? place.directory : file.parent, std::move(place.name),
+                       file.writer()->take_content());
+}
+
 void Client::change_refused(const MetaOp& op, const std::vector<InodeId>& touched) {
   note_loss(Error(ErrorCode::kIo, "the masters have refused a change"));
-  if (const auto* create = std::get_if<CreateOp>(&op); create && view.kernel())
+  if (const auto* create = std::get_if<CreateOp>(&op); create && view.kernel()) {
     view.kernel()->creation_refused(create->inode);
+    withhold_data(inodes.get(create->inode));  // its writer will take the file for a removed one
+  }
   const Description what = describe(op);
   for (const NameUse& changed : what.names) {
     std::string name(changed.name);
@@ -375,8 +406,8 @@ Task<void> Client::tidy_up() {
     idle_leases.lower_quiet();
     co_await files.drop_idle();
     files.drop_removed_in_kernel();
-    inodes.clean([this](const Inode& inode) { lost_files.keep_creator(inode); });
-    lost_files.expire();
+    inodes.clean();
+    jobs.expire();
     memory.trim();
   }
 }
@@ -393,6 +424,15 @@ void Client::watch_files_without_space() {
   const Error full(ErrorCode::kNoSpace, "the chunkservers have no space for earlier writes");
   write_memory.fail_waiters(full);
   kept_memory.fail_waiters(full);
+}
+
+// The session is valid only when all of the previous one's losses are known.
+Task<void> Client::save_files() {
+  for (Result<void> slept; slept;) {
+    const bool is_ready = !master.suspended() && view.kernel() != nullptr && !takeover.waits_for_kernel();
+    if (is_ready && !withheld.empty()) co_await ops::save_withheld(*this);
+    slept = co_await tasks.sleep_for(kTidyPeriod);
+  }
 }
 
 Task<void> Client::tell_access_times() {
@@ -413,7 +453,7 @@ FileSystem::Backlog Client::backlog() const {
     unknown.losses = losses_;
     return unknown;
   }
-  Backlog backlog{.size = journal.size(), .has_mappings = handles.has_mappable(), .losses = losses_};
+  Backlog backlog{.size = journal.size() + withheld.size(), .has_mappings = handles.has_mappable(), .losses = losses_};
   for (const Unsynced& file : unsynced())
     backlog.size += 1 + file.bytes;
   return backlog;
@@ -421,14 +461,14 @@ FileSystem::Backlog Client::backlog() const {
 
 void Client::callers_are_gone() {
   soften();
-  if (!is_taking_over_ && unsynced().empty() && !journal.untold({})) master.set_closing(true);
+  if (!is_taking_over_ && unsynced().empty() && !journal.untold({}) && withheld.empty()) master.set_closing(true);
 }
 
 Task<Result<void>> Client::close(TimePoint deadline) {
   soften();
   co_await wait_taken_over();
   // The last calls may have changed something. Access times alone are not worth a long wait.
-  if (!unsynced().empty() || journal.untold({})) master.set_closing(false);
+  if (!unsynced().empty() || journal.untold({}) || !withheld.empty()) master.set_closing(false);
   takeover.kernel_is_served();  // or it never will be
   Result<void> synced = co_await sync_all(deadline);
   // While data is dirty, wait for masters and chunkservers to return.
@@ -436,7 +476,7 @@ Task<Result<void>> Client::close(TimePoint deadline) {
     Result<void> slept = co_await tasks.sleep_for(kSyncAgain);
     if (!slept) break;
     synced = co_await sync_all(deadline);
-    if (unsynced().empty()) break;
+    if (unsynced().empty() && withheld.empty()) break;
   }
   co_await closes.report(std::min(deadline, world.clock().now() + kMasterAttempt));
   master.set_closing(true);  // read-ahead must not delay the end

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -21,9 +22,9 @@
 #include "fs/client/handles.h"
 #include "fs/client/idle_leases.h"
 #include "fs/client/inodes.h"
+#include "fs/client/jobs.h"
 #include "fs/client/kernel_reset.h"
 #include "fs/client/local_files.h"
-#include "fs/client/lost_files.h"
 #include "fs/client/master/grant_pool.h"
 #include "fs/client/master/journal.h"
 #include "fs/client/master/lease_keeper.h"
@@ -40,6 +41,7 @@
 #include "fs/client/trees/escrow.h"
 #include "fs/client/trees/order_taker.h"
 #include "fs/client/view.h"
+#include "fs/client/withheld_files.h"
 
 namespace cairn {
 
@@ -146,9 +148,6 @@ class Client final : public FileSystem {
   Task<Result<Attributes>> prepare_write(HandleId handle, StillWanted wanted) override {
     return ops::prepare_write(*this, handle, std::move(wanted));
   }
-  void write_may_continue(HandleId handle, bool may_continue) override {
-    handles.write_may_continue(handle, may_continue);
-  }
   Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted,
                            RequestId request) override {
     return ops::write(*this, handle, offset, std::move(data), std::move(wanted), request);
@@ -160,12 +159,12 @@ class Client final : public FileSystem {
     return ops::append(*this, handle, std::move(data), std::move(wanted), request);
   }
   Task<Result<void>> change_range(HandleId handle, RangeChange change, uint64_t offset, uint64_t length, bool keep_size,
-                                  StillWanted wanted) override {
-    return ops::change_range(*this, handle, change, offset, length, keep_size, std::move(wanted));
+                                  StillWanted wanted, RequestId request) override {
+    return ops::change_range(*this, handle, change, offset, length, keep_size, std::move(wanted), request);
   }
   Task<Result<uint64_t>> copy_range(HandleId from, uint64_t from_offset, HandleId to, uint64_t to_offset,
-                                    uint64_t length, StillWanted wanted) override {
-    return ops::copy_range(*this, from, from_offset, to, to_offset, length, std::move(wanted));
+                                    uint64_t length, StillWanted wanted, RequestId request) override {
+    return ops::copy_range(*this, from, from_offset, to, to_offset, length, std::move(wanted), request);
   }
   bool has_durable_close() const override { return !master.has_local_names() && view.kernel() != nullptr; }
   Task<Result<void>> flush(HandleId handle, RequestId request) override { return ops::flush(*this, handle, request); }
@@ -186,8 +185,9 @@ class Client final : public FileSystem {
   Backlog backlog() const override;
   void defer_nothing() override { master.end_local_names(); }
 
-  Task<Result<void>> set_lock(HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait) override {
-    return ops::set_lock(*this, handle, lock, std::move(wait));
+  Task<Result<void>> set_lock(HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait,
+                              RequestId request) override {
+    return ops::set_lock(*this, handle, lock, std::move(wait), request);
   }
   Task<Result<std::optional<FileLock>>> test_lock(HandleId handle, FileLock lock) override {
     return ops::test_lock(*this, handle, lock);
@@ -228,6 +228,9 @@ class Client final : public FileSystem {
   void set_activity(const std::weak_ptr<ActivitySource>& source) override { master.set_activity(source); }
   Task<bool> report_activity(Activity activity) override { return master.report_activity(std::move(activity)); }
   void set_origin_source(const std::weak_ptr<OriginSource>& source) override { origins.set_source(source); }
+  void set_job_source(const std::weak_ptr<JobSource>& source) override {
+    if (!options.jobs_are_handles) jobs.set_source(source);
+  }
   void set_rate_listener(const std::weak_ptr<RateListener>& listener) override { master.set_rate_listener(listener); }
   Task<Result<RatesReply>> rates_of(std::vector<InodeId> ids) override { return master.rates_of(std::move(ids)); }
   uint64_t take_fetched_bytes(InodeId inode, uint64_t bytes_max) override;
@@ -261,8 +264,10 @@ class Client final : public FileSystem {
   Inodes inodes;
   Names names;
   View view;
-  Handles handles;
-  LostFiles lost_files;
+  Jobs jobs{memory};
+  Handles handles{memory, jobs};
+  WithheldFiles withheld{memory};
+  std::set<InodeId> saved_copies;  // that ops::save_withheld() is writing; their loss needs no further copies
   SnapshotReads snapshot_reads;
   LocalFiles files;
   Origins origins{inodes, escrow};
@@ -296,6 +301,10 @@ class Client final : public FileSystem {
   std::vector<HeldLease> held_leases();
   // The masters have refused a change that this mount had already answered.
   void change_refused(const MetaOp& op, const std::vector<InodeId>& touched);
+  void changes_lost(std::span<const Journal::Lost> changes);
+  void data_lost(Inode& file, WriterShared::Lost what);
+  void withhold_data(const Inode& file);
+  Task<void> save_files();
   Task<void> tidy_up();            // twice per second: frees unused leases, writers and inodes
   void watch_files_without_space();
   Task<void> tell_access_times();  // in the background, in batches

@@ -108,11 +108,6 @@ bool FileLocks::any(InodeId inode) const {
   return found != states_.end() && !found->second.used.empty();
 }
 
-SessionId FileLocks::session_of(InodeId inode, HandleId handle) const {
-  const auto found = states_.find(inode);
-  return found != states_.end() && handles_of(found->second).contains(handle) ? master_.session() : SessionId();
-}
-
 bool FileLocks::decides(InodeId inode, const State& state) const {
   return leases_.decides_locks(inode) && state.waiting == 0 && !state.unsure;
 }
@@ -532,7 +527,7 @@ std::set<FileLocks::HandleId> FileLocks::handles_of(const State& state) {
 }
 
 void FileLocks::lose(State& state) {
-  if (on_lost_) on_lost_(state.mine.all(), handles_of(state));
+  if (on_lost_) on_lost_(handles_of(state));
   state.mine = {};
 }
 

@@ -30,21 +30,19 @@ class FileLocks {
   FileLocks(World& world, MasterLink& master, LeaseKeeper& leases);
   // `want` takes the inode's exclusive lease in the background. Called when this would save requests for locks.
   void set_want_lease(std::function<void(InodeId)> want) { want_lease_ = std::move(want); }
-  // `callback` gets the lost locks of one file, and the handles through which they were set.
-  using OnLost = std::function<void(const std::vector<FileLock>&, const std::set<HandleId>&)>;
+  // `callback` gets the handles through which the lost locks of one file were set.
+  using OnLost = std::function<void(const std::set<HandleId>&)>;
   void on_lost(OnLost callback) { on_lost_ = std::move(callback); }
   Task<void> stop() { return tasks_->stop(); }
   void abandon() { tasks_.reset(); }  // instead of stop(), for a simulated crash
 
   // Like FileSystem::set_lock() and the functions after it. set() returns kSessionEnded if the session was replaced
-  // meanwhile. The lock is then not set, and handles that have lost locks are marked (Handles::locks_lost()).
+  // meanwhile. The lock is then not set, and handles that have lost locks are fenced (Handles::locks_lost()).
   Task<Result<void>> set(InodeId inode, HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait);
   Task<Result<std::optional<FileLock>>> test(InodeId inode, FileLock lock);
   Task<void> release_owner(InodeId inode, uint64_t owner);
   Task<void> release_handle(InodeId inode, HandleId handle);
   bool any(InodeId inode) const;
-  // The session with which the handle's locks end; 0 if the handle has no locks.
-  SessionId session_of(InodeId inode, HandleId handle) const;
 
   // Call before the exclusive lease is lowered or returned. Reports all locks to the master, which then decides.
   Task<void> hand_over(InodeId inode);

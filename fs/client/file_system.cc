@@ -33,11 +33,12 @@ Task<Result<Attributes>> FileSystem::prepare_write(HandleId, StillWanted) {
   co_return Attributes{.no_xattrs = true};
 }
 
-Task<Result<void>> FileSystem::change_range(HandleId, RangeChange, uint64_t, uint64_t, bool, StillWanted) {
+Task<Result<void>> FileSystem::change_range(HandleId, RangeChange, uint64_t, uint64_t, bool, StillWanted, RequestId) {
   co_return Error(ErrorCode::kNotSupported);
 }
 
-Task<Result<uint64_t>> FileSystem::copy_range(HandleId, uint64_t, HandleId, uint64_t, uint64_t, StillWanted) {
+Task<Result<uint64_t>> FileSystem::copy_range(HandleId, uint64_t, HandleId, uint64_t, uint64_t, StillWanted,
+                                              RequestId) {
   co_return Error(ErrorCode::kNotSupported);
 }
 

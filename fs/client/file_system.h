@@ -58,6 +58,9 @@ struct ClientOptions {
   bool read_only = false;
   bool no_admin = false;     // commands cannot change settings, quotas or snapshots, even for root
   bool names_local = false;  // change names under an exclusive lease without asking the masters first
+  bool jobs_are_handles = false;  // a loss fences no process group, as a file server needs it
+  // The mount's user. Without one, or without KernelCaches, lost files are not saved (WithheldFiles).
+  std::optional<Ownership> saves_files_as;
   AccessTimeRule access_times = AccessTimeRule::kNever;
   bool directory_access_times = true;                   // nodiratime: false
   Duration connect_timeout = std::chrono::seconds(8);   // of connect()
@@ -105,8 +108,6 @@ struct Remover {  // the process that removes a name, mostly for the trash: see 
   uint64_t removal = 0;
   bool under_lock = false;
   bool writes_files = false;  // unlike `rm`, it has also created, renamed or synced a file
-  SessionId session = {};     // in which its system call began; 0: unknown
-  uint32_t thread = 0;
 };
 
 // KernelCaches invalidates what the kernel has cached. A mount does this through FUSE notifications; commands need
@@ -204,6 +205,15 @@ class OriginSource {
   virtual Origin caller_of(RequestId request) = 0;
   // Sets the origin's directory and name, if the kernel has a name for the inode.
   virtual void set_name(Origin& origin, InodeId inode) = 0;
+};
+
+// The process groups of callers (fs/fuse/callers). A loss fences a whole group.
+class JobSource {
+ public:
+  virtual ~JobSource() = default;
+  // The group of the thread that waits for this request; 0: it has none. No value: the mount cannot see that thread.
+  virtual std::optional<uint32_t> group_of(RequestId request) = 0;
+  virtual bool has_processes(uint32_t group) = 0;
 };
 
 class FileSystem {
@@ -307,7 +317,7 @@ class FileSystem {
     bool drop_capability = false;       // security.capability
     std::optional<Ownership> owned_by;  // kConflict unless this is still the owner
     RequestId request = 0;
-    uint64_t handle = 0;  // of an ftruncate(2), which fails if the handle has lost its locks
+    uint64_t handle = 0;  // of an ftruncate(2), which fails if the handle is fenced
   };
   virtual Task<Result<AttributesView>> set_attributes(InodeId inode, Changes changes) = 0;
   virtual Task<Result<std::string>> get_xattr(InodeId inode, std::string name) = 0;
@@ -323,7 +333,8 @@ class FileSystem {
   virtual Task<Result<StatFsReply>> stat_fs(InodeId inode) = 0;
 
   // File data. Opens are counted per inode. Written data belongs to the inode, errors to its handles: each open handle
-  // gets a write error once, from write or fsync. Until then, each flush returns it.
+  // gets a write error once, from write or fsync. Until then, each flush returns it. A handle that has lost data or
+  // locks is fenced, and so is its job: their changes fail with kIo from then on.
   using HandleId = uint64_t;  // never 0
   struct Opened {
     HandleId handle = 0;
@@ -348,10 +359,6 @@ class FileSystem {
   virtual Task<Result<Attributes>> prepare_write(HandleId handle, StillWanted wanted);
   virtual Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {},
                                    RequestId request = no_request()) = 0;
-  // Call after a successful write() or append(). The kernel splits some calls into several writes. If a later one
-  // fails, the program gets only a short count. So if the next write may continue this call, the handle repeats its
-  // error.
-  virtual void write_may_continue(HandleId /*handle*/, bool /*may_continue*/) {}
   // Writes dirty pages of a mapping at `offset`, whatever the handle's flags are. Must work while KernelCaches
   // invalidates the inode's pages, which waits for these writes.
   virtual Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data,
@@ -365,12 +372,12 @@ class FileSystem {
   // then extends at least to the end of the range.
   enum class RangeChange : uint8_t { kAllocate, kZero, kPunch };
   virtual Task<Result<void>> change_range(HandleId handle, RangeChange change, uint64_t offset, uint64_t length,
-                                          bool keep_size, StillWanted wanted);
+                                          bool keep_size, StillWanted wanted, RequestId request = no_request());
   // copy_file_range(2). Copies as much as one call can, and shares chunks instead of moving data where possible.
   // kNotSupported: no chunk can be shared, and the caller must copy by reading and writing. The ranges must not
   // overlap.
   virtual Task<Result<uint64_t>> copy_range(HandleId from, uint64_t from_offset, HandleId to, uint64_t to_offset,
-                                            uint64_t length, StillWanted wanted);
+                                            uint64_t length, StillWanted wanted, RequestId request = no_request());
   // lseek(2) with SEEK_DATA or SEEK_HOLE: where data, or a hole, begins at or after `offset`. Each file ends with a
   // hole. kBeyondEnd: none follows.
   virtual Task<Result<uint64_t>> seek(HandleId handle, uint64_t offset, bool data);
@@ -393,9 +400,9 @@ class FileSystem {
   // ---- locks, valid on all mounts (docs/decisions/008-locks.md). `lock.session` is ignored.
   // Sets or releases a lock on a range. On a conflict, fails with kAgain if `wait` is null. Otherwise it waits until
   // the lock is free, until `wait` is cancelled (kInterrupted; nothing has changed then), or fails with kDeadlock if
-  // the lock's owner waits for this one. A handle whose locks were lost gets kIo once, and cannot change the file until
-  // this call succeeds.
-  virtual Task<Result<void>> set_lock(HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait) = 0;
+  // the lock's owner waits for this one. A fenced handle or job can only unlock.
+  virtual Task<Result<void>> set_lock(HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait,
+                                      RequestId request = no_request()) = 0;
   // Returns the conflicting lock, if any. Its pid is 0 if the owner is on another machine.
   virtual Task<Result<std::optional<FileLock>>> test_lock(HandleId handle, FileLock lock) = 0;
   // A descriptor of this owner was closed, which releases all its locks on the file. release() does the same for all
@@ -450,6 +457,7 @@ class FileSystem {
   // Returns whether the leader wants further reports.
   virtual Task<bool> report_activity(Activity /*activity*/) { co_return false; }
   virtual void set_origin_source(const std::weak_ptr<OriginSource>& /*source*/) {}
+  virtual void set_job_source(const std::weak_ptr<JobSource>& /*source*/) {}
   virtual void set_rate_listener(const std::weak_ptr<RateListener>& /*listener*/) {}
   // The limits that apply to at most kRatesAskedMax inodes. Gives up after some seconds.
   virtual Task<Result<RatesReply>> rates_of(std::vector<InodeId> /*inodes*/) { co_return RatesReply(); }

@@ -1,17 +1,20 @@
-// Handles: the open handles of this mount. It passes events and calls to their FileLosses::Handle, and stores each
-// change for the mount's next process. A call with an unknown handle does nothing, and succeeds.
+// Handles: the open handles of this mount, with their errors and fences (docs/consistency.md, "Write errors"). It
+// decides whom a loss fences, and stores each change for the mount's next process.
 //
 // Event-loop thread only.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
+#include <span>
+#include <string_view>
 #include <unordered_map>
-#include <vector>
 
-#include "fs/client/file_losses.h"
+#include "fs/client/author.h"
 #include "fs/client/file_system.h"
 #include "fs/client/inode.h"
+#include "fs/client/jobs.h"
 
 namespace cairn {
 
@@ -21,57 +24,67 @@ class Handles {
   struct Handle {
     Inode& inode;  // exists as long as the handle
     OpenFlagsFs flags;
-    FileLosses::Handle losses;
     Id id = 0;
-    Record record;
+    JobId opener = kNoJob;
+    JobId locker = kNoJob;     // the last job that has locked through it
+    bool is_fenced = false;    // forever
+    Id first_after_fence = 0;  // of the handles that this process has opened since
+    bool outlives_process = true;
+    std::optional<Error> error = {};  // the file's latest write error, until a write or fsync has returned it
+    Record record = {};
   };
 
-  explicit Handles(StateMemory& memory) : memory_(memory) {}
+  Handles(StateMemory& memory, Jobs& jobs) : memory_(memory), jobs_(jobs) {}
 
   // The handle of a `request` outlives this process only from answering() on. Before, the next process repeats the
   // request, and would never get a release for this handle.
-  Id add(Inode& inode, OpenFlagsFs flags, RequestId request = 0);
+  Id add(Inode& inode, OpenFlagsFs flags, JobId opener, RequestId request = 0);
   void answering(RequestId request);
+  // For a handle that the kernel does not know, and so would never release.
+  void end_with_process(Id id);
   // Adds a handle of the mount's previous process.
-  void restore(Inode& inode, const KeptHandle& kept, Record record);
+  void restore(Inode& inode, StateMemory::Found<KeptHandle> found);
   Handle* find(Id id);  // null if it does not exist; may be removed during any co_await
   void remove(Id id);
   const std::unordered_map<Id, InodeId>& in_snapshots() const { return in_snapshots_; }
   std::set<InodeId> mappable() const;  // files that programs can change through a mapping
   bool has_mappable() const;
 
-  // ---- calls, as in FileLosses::Handle
-  Result<void> check(Id id, FileLosses::Call call);
-  Result<void> report(Id id, FileLosses::Call call);
-  void write_returns(Id id, const Error& error);
-  void write_may_continue(Id id, bool may_continue);
-  Result<void> end_fsync(Id id, bool data_lost);
-  void lock_set(Id id, bool unlocked);
-  // Whether a change may still be made after its waits, in which the handle may have lost its locks. If not, `why_not`
-  // becomes the error.
-  bool may_change(Id id, FileLosses::Call call, const FileSystem::StillWanted& wanted, Result<void>& why_not);
+  // ---- calls. An unknown handle has no error and no fence.
+  // The job that waits for `request`, or else the one that has opened the handle.
+  Author author(RequestId request, Id id = 0);
+  // Fails if the job or the handle is fenced. Call it again after each wait, directly before the change.
+  Result<void> check_fence(Author by);
+  // Also fails with the handle's write error.
+  Result<void> check(Author by);
+  // Likewise, but that error then counts as reported.
+  Result<void> report(Author by);
+  // A program receives another error from a write, in place of the handle's.
+  void write_returns(Id id);
+  // Whether a change of the content may still be made after its waits. If so, it counts as the author's. If not,
+  // `why_not` becomes the error.
+  bool may_change(Author by, const FileSystem::StillWanted& wanted, Result<void>& why_not);
+  void will_lock(Author by);
 
   // ---- events
-  void session_lost();
-  // The locks belong to one file. `sessions_lapse`: the handles cannot change it until their next lock call. Otherwise
-  // every short silence would stop programs that lock only once.
-  void locks_lost(const std::vector<FileLock>& locks, const std::set<Id>& handles, bool sessions_lapse);
   void write_failed(InodeId inode, const Error& error);
-  // Data that the previous process had accepted for the inode is lost.
-  void writes_lost(InodeId inode);
+  void data_lost(InodeId inode, std::span<const Author> authors, Id opened_before = UINT64_MAX);
+  void change_lost(InodeId inode, JobId job) { fence({.job = job}, inode, "a change"); }
+  // The locks that were set through these handles.
+  void locks_lost(const std::set<Id>& handles);
 
  private:
-  // Calls `step` with the handle's losses, and stores them if they have changed.
-  template <class Step>
-  void update(Handle* handle, const Step& step);
-  // Reports an error to the handles that can write to files in this directory, or may do so. 0: in any directory.
-  void fail_writers_in(InodeId directory);
+  void keep(Handle& handle);
+  // `what`: the loss of `inode`, for the log.
+  void fence(Author by, InodeId inode, std::string_view what);
 
   StateMemory& memory_;
+  Jobs& jobs_;
   std::unordered_map<Id, Handle> handles_;
   std::unordered_map<Id, InodeId> in_snapshots_;  // the handles of files in snapshots
   std::unordered_map<RequestId, Id> unanswered_;
   Id next_ = 1;
+  uint64_t losses_without_group_ = 1;  // see Author
 };
 
 }  // namespace cairn

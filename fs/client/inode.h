@@ -18,8 +18,8 @@
 
 #include "common/proto/messages.h"
 #include "common/runtime/clock.h"
+#include "fs/client/author.h"
 #include "fs/client/file_losses.h"
-#include "fs/client/sqlite_rules.h"
 #include "fs/client/state/state_memory.h"
 
 namespace cairn {
@@ -73,6 +73,7 @@ struct LocalFile {
   LocalFile& operator=(const LocalFile&) = delete;
 
   uint64_t pages_of = 0;  // Attributes::data_change of the pages in the kernel
+  JobId creator = kNoJob;  // for FileSystem::opened_by_create()
   uint32_t opens = 0;     // open handles
   Removed removed = Removed::kNo;
   bool pages_given = false;
@@ -177,11 +178,9 @@ struct Inode {
 
   // ---- losses (Inodes)
   FileLosses losses;
-  uint32_t creator = 0;     // the thread that has created it on this mount (LostFiles); 0: unknown, or a directory
 
   // ---- open handles (LocalFiles)
   Counted counted = Counted::kNo;
-  SqliteLog::Kind sqlite_kind = SqliteLog::Kind::kNone;  // by the name under which it was last found
   CloseReport close_report = CloseReport::kNone;
   bool close_on_its_way = false;  // a close is being reported, and the next open waits for that
   std::unique_ptr<LocalFile> file;

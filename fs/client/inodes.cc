@@ -151,21 +151,21 @@ std::vector<Inode*> Inodes::working() {
   return found;
 }
 
-void Inodes::lose_data(Inode& inode, ErrorCode cause) {
-  if (on_loss_) on_loss_(inode, cause);
+void Inodes::lose_data(Inode& inode) {
+  if (on_loss_) on_loss_();
   inode.losses.lose_data();
   losses_changed(inode);
 }
 
 void Inodes::lose_changes(Inode& inode, bool answered) {
-  if (answered && on_loss_) on_loss_(inode, ErrorCode::kIo);
+  if (answered && on_loss_) on_loss_();
   inode.losses.lose_changes(answered);
   losses_changed(inode);
 }
 
 void Inodes::restore_losses(Inode& inode, const KeptInode& kept) {
   inode.losses = FileLosses(kept);
-  if (inode.losses.fails_sync() && on_loss_) on_loss_(inode, ErrorCode::kIo);
+  if (inode.losses.fails_sync() && on_loss_) on_loss_();
   list_losses(inode);
 }
 
@@ -211,7 +211,7 @@ void Inodes::keep(Inode& inode) {
   memory_->put(inode.record, kept);
 }
 
-void Inodes::clean(const std::function<void(const Inode&)>& deleting) {
+void Inodes::clean() {
   std::vector<InodeId> busy;  // perhaps only for a moment
   for (InodeId id : std::exchange(perhaps_unused_, {})) {
     auto found = all_.find(id);
@@ -219,7 +219,6 @@ void Inodes::clean(const std::function<void(const Inode&)>& deleting) {
     const Inode& inode = *found->second;
     if (inode.unused()) {
       if (inode.synced) synced_.add(id);
-      if (deleting) deleting(inode);
       all_.erase(found);
     } else if (inode.lease.stage == HeldState::Stage::kNone && !inode.file && !inode.losses.any()) {
       busy.push_back(id);

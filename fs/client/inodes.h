@@ -80,8 +80,8 @@ class Inodes {
 
   // ---- losses, as in FileLosses
   // `callback` runs before a loss that `cairn sync` will report is recorded.
-  void on_loss(std::function<void(const Inode&, ErrorCode cause)> callback) { on_loss_ = std::move(callback); }
-  void lose_data(Inode& inode, ErrorCode cause = ErrorCode::kIo);
+  void on_loss(std::function<void()> callback) { on_loss_ = std::move(callback); }
+  void lose_data(Inode& inode);
   void lose_changes(Inode& inode, bool answered);
   void restore_losses(Inode& inode, const KeptInode& kept);
   bool take_data_loss(Inode& inode);
@@ -96,8 +96,7 @@ class Inodes {
 
   // ---- deleting unused inodes
   void let_go(const Inode& inode) { perhaps_unused_.push_back(inode.id()); }
-  // Call regularly. `deleting` sees each record before it is deleted.
-  void clean(const std::function<void(const Inode&)>& deleting = {});
+  void clean();  // call regularly
 
   size_t known() const { return known_; }
   size_t files() const { return files_; }
@@ -109,7 +108,7 @@ class Inodes {
   boost::unordered_flat_map<InodeId, std::unique_ptr<Inode>, std::hash<InodeId>> all_;
   size_t blind_changes_ = 0;
   std::set<InodeId> with_losses_;
-  std::function<void(const Inode&, ErrorCode)> on_loss_;
+  std::function<void()> on_loss_;
   std::set<InodeId> working_;            // and possibly others, which working() removes
   std::vector<InodeId> perhaps_unused_;  // to be checked by clean(), including all new ones
   SyncedBefore synced_;                  // inodes whose records were deleted

@@ -9,7 +9,6 @@ Task<void> SessionLoss::run() {
   parts_.takeover.lost();
   parts_.leases.lost();
   parts_.orders.lost();
-  parts_.handles.session_lost();
   parts_.locks.lost();
   parts_.inodes.forget_all();
   parts_.names.clear();

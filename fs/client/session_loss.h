@@ -8,7 +8,6 @@
 #include "fs/client/access_times.h"
 #include "fs/client/cache/range_cache.h"
 #include "fs/client/file_locks.h"
-#include "fs/client/handles.h"
 #include "fs/client/inodes.h"
 #include "fs/client/kernel_reset.h"
 #include "fs/client/local_files.h"
@@ -33,7 +32,6 @@ class SessionLoss {
     Journal& journal;
     Inodes& inodes;
     Names& names;
-    Handles& handles;
     LocalFiles& files;
     OrderTaker& orders;
     Takeover& takeover;

@@ -21,9 +21,15 @@ void Takeover::restore() {
   restore_inodes();
   restore_writes();
   parts_.locks.restore([this](Handles::Id handle) { return parts_.handles.find(handle) != nullptr; });
-  parts_.journal.restore();
+  parts_.journal.restore(parts_.jobs);
   parts_.orders.restore();
   parts_.kernel_reset.restore();
+  parts_.withheld.restore();
+  if (!parts_.options.starts_new_session || parts_.withheld.empty()) return;
+  log_error("client.files_not_saved", "files={} error={}", parts_.withheld.size(),
+            quoted("they may cause the crashes"));
+  while (!parts_.withheld.empty())
+    parts_.withheld.drop_oldest();
 }
 
 void Takeover::restore_inodes() {
@@ -41,7 +47,7 @@ void Takeover::restore_inodes() {
   for (auto& found : parts_.memory.take<KeptHandle>()) {
     Inode& inode = inodes.get(InodeId(found.value.inode));
     parts_.files.opened(inode, (found.value.flags & KeptHandle::kWrite) != 0);
-    parts_.handles.restore(inode, found.value, std::move(found.record));
+    parts_.handles.restore(inode, std::move(found));
   }
   for (const auto& found : all)
     parts_.files.restore(inodes.get(InodeId(found.value.inode)), found.value);
@@ -54,7 +60,10 @@ void Takeover::restore_writes() {
     writes_[InodeId(found.value.inode)].time = std::move(found);
   for (auto& [id, writes] : writes_) {
     std::ranges::sort(writes.changes, {}, [](const auto& change) { return change.value.serial; });
-    written_.emplace_back(parts_.inodes.get(id));
+    Inode& file = parts_.inodes.get(id);
+    std::string_view tail = writes.time ? writes.time->tail : "";
+    file.parent = InodeId(take_from_record<uint64_t>(tail));
+    written_.emplace_back(file);
   }
 }
 
@@ -150,18 +159,32 @@ Task<Result<void>> Takeover::resume_writes(Deadline deadline) {
     if (reply->attributes.size() != request.inodes.size()) co_return Error(ErrorCode::kBadMessage, "attributes");
     for (size_t i = 0; i < request.inodes.size(); ++i) {
       InheritedWrites writes = std::move(writes_.extract(request.inodes[i]).mapped());
-      if (!reply->attributes[i].inode) continue;  // it was deleted
+      if (!reply->attributes[i].inode) {  // it was deleted, or never made
+        if (parts_.withheld.is_collecting(request.inodes[i])) lose_writes(request.inodes[i], writes, "it was refused");
+        continue;
+      }
       if (!writes.intact()) {
-        writes.time.reset();
+        if (writes.time) writes.time->value.flags = 0;  // synced data is lost too
         lose_writes(request.inodes[i], writes, "the data in memory is damaged");
         continue;
       }
       Inode& inode = parts_.inodes.open_file(reply->attributes[i]);
       inode.lease.writes = inode.lease.tenure != 0;
-      parts_.files.writer(inode).resume(std::move(writes));
+      const std::vector<Author> authors = authors_of(writes);
+      parts_.files.writer(inode).resume(std::move(writes), authors);
     }
   }
   co_return Result<void>();
+}
+
+std::vector<Author> Takeover::authors_of(const InheritedWrites& writes) {
+  std::vector<Author> authors;
+  std::string_view tail = writes.time ? writes.time->tail : "";
+  for ((void)take_from_record<uint64_t>(tail); !tail.empty();) {
+    const auto kept = take_from_record<KeptAuthor>(tail);
+    authors.push_back({.job = parts_.jobs.of_group(static_cast<uint32_t>(kept.group)), .handle = kept.handle});
+  }
+  return authors;
 }
 
 void Takeover::lose_writes(InodeId id, const InheritedWrites& writes, const char* reason) {
@@ -171,8 +194,14 @@ void Takeover::lose_writes(InodeId id, const InheritedWrites& writes, const char
   for (const auto& change : writes.changes)
     bytes += change.data.size();
   log_error("client.writes_lost", "inode={} bytes={} reason={}", id, bytes, quoted(reason));
-  parts_.inodes.lose_data(parts_.inodes.get(id));
-  parts_.handles.writes_lost(id);
+  Inode& file = parts_.inodes.get(id);
+  const std::vector<Author> authors = authors_of(writes);
+  const bool is_removed = file.file && file.file->removed != LocalFile::Removed::kNo;
+  if (parts_.options.saves_files_as && !is_removed && writes.intact())
+    parts_.withheld.add_content(file.attributes, file.parent, {}, writes.content());
+  parts_.inodes.lose_data(file);
+  parts_.handles.write_failed(id, Error(ErrorCode::kIo, "written data was lost"));
+  parts_.handles.data_lost(id, authors);
   parts_.kernel_reset.forget_when_served();
 }
 

@@ -22,6 +22,7 @@
 #include "fs/client/state/effects.h"
 #include "fs/client/state/state_memory.h"
 #include "fs/client/trees/order_taker.h"
+#include "fs/client/withheld_files.h"
 #include "fs/client/write/kept_writes.h"
 
 namespace cairn {
@@ -40,7 +41,9 @@ class Takeover {
     GrantPool& grants;
     Journal& journal;
     Inodes& inodes;
+    Jobs& jobs;
     Handles& handles;
+    WithheldFiles& withheld;
     LocalFiles& files;
     OrderTaker& orders;
   };
@@ -72,6 +75,7 @@ class Takeover {
   Task<Result<void>> complete(Deadline deadline);
   Task<Result<void>> learn_outcome(KeptChange change, Deadline deadline);
   Task<Result<void>> resume_writes(Deadline deadline);
+  std::vector<Author> authors_of(const InheritedWrites& writes);
   void lose_writes(InodeId inode, const InheritedWrites& writes, const char* reason);
 
   const Parts parts_;

@@ -133,7 +133,7 @@ Attributes View::seen(Attributes attributes) const {
 // Zero if an own change or a commit will still change the attributes.
 Duration View::left(const Inode& inode) const {
   FileWriter* writer = inode.writer();
-  bool moves = inode.changing > 0 || (writer && (writer->uncommitted() || writer->sqlite_log().has_gap()));
+  bool moves = inode.changing > 0 || (writer && writer->uncommitted());
   return moves ? Duration::zero() : leases_.left(inode);
 }
 
@@ -148,7 +148,6 @@ Duration View::left_of(const Attributes& attributes) {
 }
 
 Entry View::entry(InodeId parent, const std::string& name, const Attributes& attributes) {
-  if (Inode* inode = inodes_.find(attributes.inode)) inode->sqlite_kind = SqliteLog::kind_of(name);
   Attributes seen_now = seen(attributes);
   std::optional<InodeId> there = names_.find(parent, name);
   const Inode* directory = inodes_.find(parent);

@@ -121,6 +121,8 @@ class KernelChannel final : public KernelNotifications {
   std::string about(int thread, const char* file) const { return device_->about(thread, file); }
   // See KernelDevice::system_call().
   Task<Result<std::string>> system_call(int thread) const { return device_->system_call(thread); }
+  uint32_t group_of(int thread) const { return device_->group_of(thread); }
+  bool has_processes(uint32_t group) const { return device_ == nullptr || device_->has_processes(group); }
 
  private:
   static ssize_t read_hook(int fd, void* buffer, size_t size, void* userdata);

@@ -1,10 +1,12 @@
 #include "fs/fuse/kernel_device.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <poll.h>
+#include <sys/resource.h>
 #include <sys/uio.h>
 #include <tuple>
 #include <unistd.h>
@@ -95,6 +97,16 @@ Task<int> DeviceFile::notify(std::string message, std::shared_ptr<std::atomic<bo
 
 std::string DeviceFile::about(int thread, const char* file) {
   return read_proc(thread, file);
+}
+
+uint32_t DeviceFile::group_of(int thread) {
+  return static_cast<uint32_t>(std::max(::getpgid(thread), 0));
+}
+
+// kill(2) would take the group 1 for all processes.
+bool DeviceFile::has_processes(uint32_t group) {
+  errno = 0;
+  return ::getpriority(PRIO_PGRP, group) != -1 || errno != ESRCH;
 }
 
 Task<Result<std::string>> DeviceFile::system_call(int thread) {

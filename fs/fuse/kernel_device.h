@@ -56,6 +56,9 @@ class KernelDevice {
   // Reads /proc/THREAD/syscall; empty if that is not allowed. On old kernels, this waits until an execve() of the
   // thread has ended, so the thread's answer must not wait for it without a limit.
   virtual Task<Result<std::string>> system_call(int /*thread*/) { co_return std::string(); }
+  // The process group of a thread; 0: it has none in this PID namespace, or has ended.
+  virtual uint32_t group_of(int /*thread*/) { return 0; }
+  virtual bool has_processes(uint32_t /*group*/) { return false; }
 };
 
 // The device file. Notifications run on its own thread pool.
@@ -77,6 +80,8 @@ class DeviceFile final : public KernelDevice {
   Task<int> notify(std::string message, std::shared_ptr<std::atomic<bool>> begun) override;
   std::string about(int thread, const char* file) override;
   Task<Result<std::string>> system_call(int thread) override;
+  uint32_t group_of(int thread) override;
+  bool has_processes(uint32_t group) override;
 
  private:
   World& world_;

@@ -18,6 +18,7 @@
 
 #include "common/namespace/actor.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "fs/fuse/callers/kernel_jobs.h"
 #include "fs/fuse/callers/kernel_origins.h"
 #include "fs/fuse/callers/own_users.h"
 #include "fs/fuse/operation_name.h"
@@ -86,13 +87,6 @@ bool changes_one_directory(uint32_t opcode) {
     default:
       return false;
   }
-}
-
-// Runs a request that the kernel makes while it follows a path, and records it if the session ends meanwhile.
-Task<void> on_path(fuse_ops::Mount* mount, uint32_t thread, Task<void> operation) {
-  const SessionId session = mount->file_system.session();
-  co_await std::move(operation);
-  if (session != mount->file_system.session()) mount->removers.outlived(thread, session);
 }
 
 // Answers a request that has arrived before the mount knew its root. Until then the root cannot be opened, except with
@@ -183,6 +177,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
              .request_timeout = request_timeout,
              .listed_ahead = Condition(world.executor())},
       origins_(std::make_shared<KernelOrigins>(world.clock(), gate_, inodes, *activity_)),
+      jobs_(std::make_shared<KernelJobs>(gate_, channel)),
       watch_(
           gate_, callers_, [this](int thread) { return fuse_ops::system_call_of(mount_, thread); }, tasks_),
       requests_(world.metrics().gauge("cairn_fuse_requests_waiting", "requests of the kernel in progress")),
@@ -191,6 +186,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
   file_system.set_activity(activity_);
   file_system.set_rate_listener(throttle_);
   file_system.set_origin_source(origins_);
+  file_system.set_job_source(jobs_);
   gate_.when_given_up([&file_system](RequestId request) { file_system.abandon(request); });
   gate_.when_ended_late([&file_system](RequestId request) { (void)file_system.answering(request); });
   watch_.watch_all(file_system);
@@ -233,7 +229,6 @@ Reply Requests::reply_to(fuse_req* request, const char* name, uint64_t bytes) {
   const bool changes_names = renames || changes_one_directory(head.opcode);
   const InodeId directory(head.nodeid);
   if (mount_.file_system.has_trash()) tell_removers(head);
-  if (changes_names && !renames && head.opcode != FUSE_UNLINK && head.opcode != FUSE_RMDIR) removers_.creates(head.pid);
   moves_.request_comes(caller);
   if (head.opcode != FUSE_LOOKUP) mount_.races.other_request(caller);
   if (changes_names)
@@ -259,11 +254,7 @@ void Requests::start(Task<void> operation) {
     return;
   }
   const bool is_on_path = head.opcode == FUSE_LOOKUP || head.opcode == FUSE_GETATTR;
-  if (find_root_) {
-    operation = answer_with_late_root(&mount_, std::move(gate_.newest()), find_root_());
-  } else if (is_on_path) {
-    operation = on_path(&mount_, head.pid, std::move(operation));
-  }
+  if (find_root_) operation = answer_with_late_root(&mount_, std::move(gate_.newest()), find_root_());
   if (held_ && !is_on_path) {
     held_->push_back(std::move(operation));
   } else if (find_root_) {

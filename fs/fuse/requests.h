@@ -90,6 +90,7 @@ class Requests {
   fuse_ops::Mount mount_;
   RequestGate gate_;
   const std::shared_ptr<OriginSource> origins_;  // like `activity_`
+  const std::shared_ptr<JobSource> jobs_;        // likewise
   CallerWatch watch_;
   std::function<Task<Result<void>>()> find_root_;
   std::optional<std::vector<Task<void>>> held_;  // see hold_until_taken_over()

@@ -67,7 +67,6 @@ KernelRun::CallPtr KernelRun::begin_content(const Worker& worker, const FilePtr&
   const CallPtr call = begin(worker.mount, fmt::format("{} inode {} {}+{}{}", what, history->inode, cells.offset(),
                                                        cells.bytes(), SimKernel::is_direct(file) ? " direct" : ""));
   through(call, file);
-  call->changes_through = call->file;
   add_use(*call, use);
   begin_store(call, history, {.way = way_of(use), .mount = worker.mount, .first = cells.first, .count = cells.count});
   return call;
@@ -190,7 +189,7 @@ Task<void> KernelRun::do_truncate(Worker& worker) {
   const std::string what = opens ? "open with O_TRUNC" : by_handle ? "ftruncate" : "truncate";
   ++result_.counts[history->stores.empty() ? "truncations" : "truncations during other changes"];
   const CallPtr call = begin_content(worker, file, what, use);
-  if (!by_handle) call->file = call->changes_through = 0;
+  if (!by_handle) call->file = 0;
   call->after.push_back([history, one = history->truncating.insert(worker.mount)] { history->truncating.erase(one); });
   for (size_t mount = 0; mount < mounted_.size(); ++mount) {
     if (mount != worker.mount) history->old_ends.insert(mount);

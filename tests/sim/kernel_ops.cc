@@ -90,7 +90,7 @@ bool KernelRun::end(const CallPtr& call, int error, std::initializer_list<int> r
   }
   if (error == 0 || refuses) return true;
   bool of_locks = error == EIO && call->file != 0 && locks_.told(call->file);
-  of_locks = of_locks || (error == EIO && locks_.may_need_lock(call->changes_through));
+  of_locks = of_locks || (error == EIO && call->file != 0 && call->handle <= mounted_[call->mount].last_fenced);
   ++result_.errors;
   if (!may_fail(error) && !of_locks) fail(call->what + ": " + std::strerror(error));
   return false;
@@ -129,6 +129,7 @@ Task<void> KernelRun::work(size_t number) {
   SimNode& node = cluster_.kernel_node(worker.mount);
   while (worker.left > 0 && !failed()) {
     --worker.left;
+    co_await close_fenced(worker);
     gather();
     Step step = next_step(worker);
     co_await (this->*step)(worker);
@@ -202,8 +203,16 @@ Task<void> KernelRun::do_open(Worker& worker) {
 }
 
 Task<void> KernelRun::do_close(Worker& worker) {
-  if (worker.open.empty()) co_return;
-  size_t which = random_->below(worker.open.size());
+  if (!worker.open.empty()) co_await close_file(worker, random_->below(worker.open.size()));
+}
+
+// As the manual asks, a program opens its files again after a loss.
+Task<void> KernelRun::close_fenced(Worker& worker) {
+  while (!worker.open.empty() && SimKernel::handle_of(worker.open.front()) <= mounted_[worker.mount].last_fenced)
+    co_await close_file(worker, 0);
+}
+
+Task<void> KernelRun::close_file(Worker& worker, size_t which) {
   FilePtr file = worker.open[which];
   worker.open.erase(worker.open.begin() + static_cast<ptrdiff_t>(which));
   uint64_t inode = SimKernel::inode_of(file);

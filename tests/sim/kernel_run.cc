@@ -167,6 +167,7 @@ void KernelRun::watch_session(size_t mount) {
   const bool is_prolonged = held > kShort + kReconnect && now() - held < mounted.silent_until;
   if (!mounted.ill && is_prolonged && gaps_.excuse(Gap::kSessionLostInTruncation)) ill_until(mount, 0s);
   const SessionId before = std::exchange(mounted.session, fs->session());
+  if (before && before != mounted.session) mounted.has_lost = true;
   if (before && before != mounted.session && !mounted.ill)
     fail(fmt::format("mount{} has lost its session, although it was healthy", mount));
 }
@@ -243,6 +244,7 @@ void KernelRun::start_mount(size_t mount) {
     const FileHistoryPtr file = file_of(inode);
     if (file && !file->lost && gaps_.excuse(gap)) spoil(*file);
   };
+  settings.on_failed_write_back = [this, mount] { mounted_[mount].has_lost |= mounted_[mount].ill; };
   if (options_.story) {
     settings.trace = [this, mount](const std::string& line) {
       options_.story(fmt::format("{:12.6f}     kernel{}: {}",
@@ -453,6 +455,11 @@ void KernelRun::ill_until(size_t mount, Duration duration) {
   may_fail_until_ = std::max(may_fail_until_, well + kErrorsAreTold);
   calm_at_ = std::max(calm_at_, well);
   later_.emplace(well, [this, mount] {
+    watch_session(mount);
+    if (std::exchange(mounted_[mount].has_lost, false)) {
+      mounted_[mount].last_fenced = kernel(mount)->last_handle();
+      data_may_be_lost(mount, {});
+    }
     mounted_[mount].ill = false;
     locks_.well(mount, now());
   });

@@ -73,7 +73,7 @@ class KernelRun {
     std::vector<Change> changes;
     std::vector<std::function<void()>> after;  // run when the call has ended
     uint64_t file = 0;                         // the open file through which it would report lost data; 0: none
-    uint64_t changes_through = 0;              // the open file that must not have lost a lock
+    uint64_t handle = 0;                       // of that file
     LockHistory::Attempt lock = 0;
     SimKernel::SignalPtr signal;  // only if it waits for a lock; shared with the waiting call
     TimePoint signal_sent = kNever;
@@ -175,6 +175,8 @@ class KernelRun {
   Task<void> do_create(Worker& worker);
   Task<void> do_open(Worker& worker);
   Task<void> do_close(Worker& worker);
+  Task<void> close_file(Worker& worker, size_t which);
+  Task<void> close_fenced(Worker& worker);
   Task<void> do_stat(Worker& worker);
   Task<void> do_list(Worker& worker);
   Task<void> do_remove(Worker& worker);
@@ -243,7 +245,10 @@ class KernelRun {
   // kernel_locks.cc
   uint64_t process_of(const Worker& worker) const;
   uint64_t number_of(size_t mount, const FilePtr& file) const;
-  void through(const CallPtr& call, const FilePtr& file) { call->file = number_of(call->mount, file); }
+  void through(const CallPtr& call, const FilePtr& file) {
+    call->file = number_of(call->mount, file);
+    call->handle = SimKernel::handle_of(file);
+  }
   LockHistory::Wanted wanted(const Worker& worker, const Locked& what) const;
   SimKernel::Lock any_lock(const Worker& worker, const FilePtr& file);
   Task<void> do_lock(Worker& worker);
@@ -297,6 +302,8 @@ class KernelRun {
     SessionId session;
     bool ill = false;                          // its session may end, and lose data that is not durable
     TimePoint silent_since{}, silent_until{};  // when it last could not reach the masters
+    bool has_lost = false;                     // its session or stores, while it was ill
+    uint64_t last_fenced = 0;                  // the handles up to this one may be fenced
     bool was_cut_off = false;                  // in that silence, for long
   };
   std::vector<Mounted> mounted_;

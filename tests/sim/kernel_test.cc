@@ -434,24 +434,10 @@ TEST_F(Kernels, ALossInTheMiddleOfALargeWriteIsReported) {
   const uint64_t count = (*call)->value;
   ASSERT_LT(count, data.size());
   EXPECT_EQ(EIO, run(0, kernel(0).write(file, count, data.substr(count))).error);
+  EXPECT_EQ(EIO, run(0, kernel(0).fsync(file)));
+  file = open(0, "/x");
   write(0, file, 0, "again");
   EXPECT_EQ(0, run(0, kernel(0).fsync(file)));
-}
-
-// To the mount, sendfile(2) is a series of such writes. The kernel hides the error of each but the first.
-TEST_F(Kernels, ALossInTheMiddleOfASendfileIsReported) {
-  silence_ends_sessions_ = true;
-  start(settings());
-  const SimKernel::FilePtr file = open(0, "/x");
-  const std::string pipe(64 * kKiB, 'a');
-  write(0, file, 0, pipe);
-  cluster_->mount_node(0).pause();
-  cluster_->simulator().run_for(30s);
-  cluster_->mount_node(0).resume();
-  cluster_->simulator().run_for(2s);
-  EXPECT_EQ(EIO, run(0, kernel(0).write(file, pipe.size(), pipe)).error);
-  EXPECT_EQ(EIO, run(0, kernel(0).write(file, pipe.size(), pipe)).error);
-  write(0, file, 0, pipe);
 }
 
 // Closing any of a process's descriptors of a file releases its POSIX locks. Other locks end with their own descriptor.

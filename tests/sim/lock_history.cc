@@ -43,8 +43,6 @@ LockHistory::Attempt LockHistory::begin(const Wanted& wanted, TimePoint now, boo
   attempts_[attempt] = {.wanted = wanted, .begin = now, .blocked = now, .doubtful = doubtful};
   if (!wanted.looks) sets(attempt);
   if (doubtful) errors_[wanted.file] = kErrorsOfAFile;
-  Locker& locker = lockers_.try_emplace(wanted.file, Locker{.mount = wanted.mount}).first->second;
-  locker.may_need_lock = locker.may_need_lock || doubtful;
   return attempt;
 }
 
@@ -90,7 +88,6 @@ std::string LockHistory::done(Attempt attempt, TimePoint now) {
   One& one = attempts_.at(attempt);
   one.end = now;
   const Wanted wanted = one.wanted;
-  lockers_.at(wanted.file).may_need_lock = one.doubtful;
   std::string wrong;
   each_cell(wanted, [&](std::vector<Held>& cell) {
     for (Held& held : cell) {
@@ -297,8 +294,6 @@ void LockHistory::doubt(size_t mount, TimePoint now, TimePoint well) {
   });
   for (auto& [attempt, one] : attempts_)
     one.doubtful = one.doubtful || one.wanted.mount == mount;
-  for (auto& [file, locker] : lockers_)
-    locker.may_need_lock = locker.may_need_lock || locker.mount == mount;
   slow_until(now, well);
 }
 
@@ -351,11 +346,6 @@ std::string LockHistory::told_nothing(uint64_t file, TimePoint begin) {
     held.doubtful = false;  // it is still held
   });
   return wrong;
-}
-
-bool LockHistory::may_need_lock(uint64_t file) const {
-  const auto found = lockers_.find(file);
-  return found != lockers_.end() && found->second.may_need_lock;
 }
 
 void LockHistory::forget_before(TimePoint horizon) {

@@ -68,8 +68,6 @@ class LockHistory {
   // that began at `begin`, and would have reported such an error, succeeded; returns an error description, or "".
   bool told(uint64_t file);
   std::string told_nothing(uint64_t file, TimePoint begin);
-  // Whether the open file may have lost a lock since its last successful lock call.
-  bool may_need_lock(uint64_t file) const;
 
   // Checks for requests that wait although their lock has been free for longer than `free`, or that have been part of a
   // deadlock for longer than `circle`. Call it about once per second.
@@ -132,11 +130,6 @@ class LockHistory {
   TimePoint after_outage_{};             // the mounts have reached the masters again
   TimePoint slow_until_{};               // until then, the masters may let requests wait for a session to end
   std::map<uint64_t, uint32_t> errors_;  // by open file: errors it may still report, for lost locks and data
-  struct Locker {
-    size_t mount = 0;
-    bool may_need_lock = false;
-  };
-  std::map<uint64_t, Locker> lockers_;  // by open file
   Attempt next_ = 1;
 };
 

@@ -333,7 +333,7 @@ TEST_F(Locks, OfAMountThatDiesAreFreeWithItsSession) {
   EXPECT_TRUE(*attempt->done);
 }
 
-TEST_F(Locks, WhoLostThemIsToldOnce) {
+TEST_F(Locks, AHandleThatLostThemGetsNoOthers) {
   ASSERT_TRUE(got(0, posix(1, kExclusive)));
   cluster_.mount_node(0).pause();
   auto attempt = wait_for(1, posix(1, kExclusive));
@@ -342,8 +342,10 @@ TEST_F(Locks, WhoLostThemIsToldOnce) {
   cluster_.mount_node(0).resume();
   cluster_.simulator().run_for(5s);
   EXPECT_EQ(set(0, posix(1, kShared)), ErrorCode::kIo);
-  EXPECT_TRUE(refused(0, posix(1, kShared)));
+  EXPECT_EQ(set(0, posix(1, kShared)), ErrorCode::kIo) << "a program that tries again";
   EXPECT_TRUE(got(0, posix(1, kUnlock)));
+  handles_[0] = open(0);
+  EXPECT_TRUE(refused(0, posix(1, kShared)));
 }
 
 // The first call after a machine was suspended finds that the session has ended.
@@ -364,6 +366,7 @@ TEST_F(LocksWithoutGrace, AfterASleepOnlyWhoHadOneIsTold) {
     }
     std::swap(handles_[0], holder);
     EXPECT_EQ(set(0, posix(1, kExclusive, 0, 9)), ErrorCode::kIo);
+    handles_[0] = holder;
     EXPECT_TRUE(got(0, posix(1, kExclusive, 0, 9)));
     EXPECT_TRUE(got(0, posix(2, kUnlock)));
   }
@@ -380,7 +383,7 @@ TEST_F(Locks, WhoLostThemIsToldByItsClose) {
   auto flush = [this] { return cluster_.run<Result<void>>(0, [this](FS& fs) { return fs.flush(handles_[0]); }); };
   EXPECT_TRUE(flush()->failed_with(ErrorCode::kIo));
   EXPECT_EQ(set(0, flock(1, kExclusive)), ErrorCode::kIo) << "a child process may have made that close";
-  EXPECT_TRUE(*flush());
+  EXPECT_TRUE(flush()->failed_with(ErrorCode::kIo));
 }
 
 TEST_F(Locks, ClosingAHandleTakesWhatWasLockedThroughIt) {

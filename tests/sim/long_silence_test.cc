@@ -117,12 +117,13 @@ TEST_P(LongSilence, LosesNeitherLocksNorUnsyncedChanges) {
   EXPECT_EQ(EAGAIN, run(1, kernel(1).set_lock(there, {.type = F_WRLCK}, nullptr)));
 }
 
-// Linux also reports the loss through the mapping's descriptor, but its model remembers no errors of earlier
-// write-backs.
+// Each file has its own job. Linux also reports the loss through the mapping's descriptor, but its model remembers no
+// errors of earlier write-backs.
 TEST_P(LongSilence, StoresIntoAChangedFileAreReportedAsLostAndOverwriteNothing) {
   std::vector<FilePtr> files;
   for (const char* path : {"/changed", "/unchanged"}) {
     put(1, path, "old");
+    kernel(0).set_thread(run(0, kernel(0).stat(path)).value.inode, kernel(0).new_thread());
     files.push_back(open(0, path, O_RDWR));
     ASSERT_EQ(0, run(0, kernel(0).store(files.back(), 0, "S")));
   }
@@ -135,8 +136,10 @@ TEST_P(LongSilence, StoresIntoAChangedFileAreReportedAsLostAndOverwriteNothing) 
   const bool is_lost = GetParam().with_election;  // a new leader does not know which files have changed
   EXPECT_EQ(is_lost ? EIO : 0, run(0, kernel(0).fsync(open(0, "/unchanged", O_RDONLY))));
   EXPECT_EQ(is_lost ? "old" : "Sld", content(1, "/unchanged"));
-  ASSERT_EQ(0, run(0, kernel(0).store(files[0], 0, "f")));
-  EXPECT_EQ(0, run(0, kernel(0).fsync(files[0])));
+  kernel(0).set_thread(run(0, kernel(0).stat("/changed")).value.inode, kernel(0).new_thread());
+  const FilePtr again = open(0, "/changed", O_RDWR);
+  ASSERT_EQ(0, run(0, kernel(0).store(again, 0, "f")));
+  EXPECT_EQ(0, run(0, kernel(0).fsync(again)));
   EXPECT_EQ("few", content(1, "/changed"));
 }
 

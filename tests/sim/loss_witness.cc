@@ -15,11 +15,10 @@ constexpr char kHoldersText[] = "the first holder";
 constexpr char kRivalsText[] = "the later holder, with more bytes";
 constexpr uint64_t kWitnessProcess = uint64_t{1} << 30;
 constexpr int kCallsWithoutLock = 6;
-constexpr int kAttemptsWithLock = 5;  // a lock and a write may each report a loss, also that of a second session
+constexpr int kAttemptsWithLock = 5;  // a second session may end
 
-// The arguments of LossWitness::change(). Only the first three report a loss.
+// The arguments of LossWitness::change().
 constexpr std::array kWitnessChanges{"write", "ftruncate", "ftruncate to extend", "fallocate", "a punch", "a copy"};
-constexpr uint64_t kReportingChanges = 3;
 }  // namespace
 
 LossWitness::LossWitness(Parts parts)
@@ -136,7 +135,6 @@ Task<int> LossWitness::change(uint64_t how) {
 // Without a rival, the mount may have kept the lock, and the calls may succeed.
 Task<void> LossWitness::check_changes() {
   if (!is_taken_) co_return;
-  bool is_reported = false;
   for (int call = 0; call < kCallsWithoutLock; ++call) {
     co_await pause();
     const uint64_t how = random_->below(kWitnessChanges.size() + 1);
@@ -145,14 +143,12 @@ Task<void> LossWitness::check_changes() {
       if (error == 0)
         parts_.fail(std::string(kWitnessChanges.at(how)) + " succeeds without the lock of " + locked_path_);
       parts_.count("changes refused without a lock");
-      is_reported = is_reported || how < kReportingChanges;
       continue;
     }
     // With nothing to write, fsync asks no master. After this answer, the mount knows that its session has ended.
     const Sys<SimKernel::Stat> known = co_await kernel().fstat(locked_);
     const int error = co_await kernel().fsync(locked_);
-    if (known && error == 0 && !is_reported) parts_.fail("fsync hides the lost lock of " + locked_path_);
-    is_reported = is_reported || error != 0;
+    if (known && error == 0) parts_.fail("fsync hides the lost lock of " + locked_path_);
   }
   if (is_replaced_) co_await expect_content(locked_path_, kRivalsText, "a call without the lock has changed it");
 }
@@ -163,16 +159,23 @@ Task<void> LossWitness::check_next_lock() {
     const Sys<SimKernel::Stat> answer = co_await kernel().fstat(locked_);
     is_back = answer && parts_.simulator.now() >= silent_until_;
   }
-  if (random_->chance(1, 2)) lock_.type = F_UNLCK;
+  if (is_taken_) {
+    const int error = co_await kernel().set_lock(locked_, lock_, nullptr);
+    if (error != EIO) parts_.fail("a fenced handle may ask for the lock of " + locked_path_);
+  }
   for (int attempt = 0; attempt < kAttemptsWithLock; ++attempt) {
     co_await pause();
-    int error = co_await kernel().set_lock(locked_, lock_, nullptr);
+    if (locked_) (void)co_await kernel().close(std::exchange(locked_, nullptr), kWitnessProcess);
+    const Sys<FilePtr> opened = co_await kernel().open(locked_path_, O_RDWR);
+    locked_ = opened.value;
+    int error = opened.error;
+    if (error == 0) error = co_await kernel().set_lock(locked_, lock_, nullptr);
     if (error == EAGAIN) co_return;  // the rival is not done yet
     co_await pause();
     if (error == 0) error = co_await change(0);
     if (error == 0) co_return;
   }
-  parts_.fail("the holder cannot write " + locked_path_ + " after its next lock call");
+  parts_.fail("the holder cannot write " + locked_path_ + " through a new handle");
 }
 
 // The errors of the calls before the fsync do not report lost data.

@@ -1,5 +1,5 @@
 // LossWitness checks two rules while a mount is silent for long, and afterwards:
-//   - no handle changes a file between losing its lock and its next lock call;
+//   - a handle that has lost its lock changes nothing and gets no lock, but a new handle does;
 //   - no fsync succeeds across a loss that was not reported.
 // A holder on that mount locks one file, and leaves unsynced data in another. A rival on another mount may take the
 // lock. They use their own files, because the run's history no longer checks a file that may have lost data.

@@ -1,4 +1,5 @@
-// What each call returns after each kind of loss, as one table. Every cell has its own file.
+// What each call returns after each kind of loss, as one table. Each handle is its own job, and every cell has its own
+// file.
 #include <array>
 #include <cerrno>
 #include <functional>
@@ -18,7 +19,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-enum class Lost { kNothing, kLock, kBrokenLock, kSqliteLock, kData, kLockAndData, kDataOfClosedHandle, kChange };
+enum class Lost { kNothing, kLock, kBrokenLock, kData, kLockAndData, kDataOfClosedHandle, kChange };
 enum class CallAfterLoss { kWrite, kFsync, kClose, kTruncate, kAllocate, kPunch, kClone, kLock, kUnlock };
 constexpr size_t kCallsAfterLoss = 9;
 
@@ -26,21 +27,13 @@ constexpr size_t kCallsAfterLoss = 9;
 using LossTable = std::vector<std::pair<Lost, std::string>>;
 
 // clang-format off
-const LossTable kLossesWithLapses = {
+const LossTable kLosses = {
     //                          write fsync close trunc alloc punch clone lock  unlock
     {Lost::kNothing,            "....  ....  ....  ....  ....  ....  ....  ....  ...."},
-    {Lost::kLock,               "EEE.  E.E.  EEE.  EEE.  EEE.  EEE.  EEE.  E...  ..E."},
-    {Lost::kBrokenLock,         "EEE.  E.E.  EEE.  EEE.  EEE.  EEE.  EEE.  E...  ..E."},
-    {Lost::kData,               "E...  E...  EEE.  ..E.  ..E.  EEE.  EEE.  ..E.  ..E."},
-    {Lost::kLockAndData,        "EEE.  E.E.  EEE.  EEE.  EEE.  EEE.  EEE.  E.E.  ..E."}};
-const LossTable kLossesWithoutLapses = {
-    //                          write fsync close trunc alloc punch clone lock  unlock
-    {Lost::kNothing,            "....  ....  ....  ....  ....  ....  ....  ....  ...."},
-    {Lost::kLock,               "E...  E...  EEE.  E...  ..E.  EEE.  EEE.  E...  ..E."},
-    {Lost::kBrokenLock,         "E...  E...  EEE.  E...  ..E.  EEE.  EEE.  E...  ..E."},
-    {Lost::kSqliteLock,         "EEE.  E.E.  EEE.  EEE.  EEE.  EEE.  EEE.  E...  ..E."},
-    {Lost::kData,               "E...  E...  EEE.  ..E.  ..E.  EEE.  EEE.  ..E.  ..E."},
-    {Lost::kLockAndData,        "E...  E...  EEE.  E.E.  ..E.  EEE.  EEE.  E.E.  ..E."},
+    {Lost::kLock,               "EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  ..EE"},
+    {Lost::kBrokenLock,         "EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  ..EE"},
+    {Lost::kData,               "EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  ..EE"},
+    {Lost::kLockAndData,        "EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  EEEE  ..EE"},
     {Lost::kDataOfClosedHandle, "...E  E...  ...E  ...E  ...E  ...E  ...E  ...E  ...E"},
     {Lost::kChange,             "...E  E...  ...E  ...E  ...E  ...E  ...E  ...E  ...E"}};
 // clang-format on
@@ -54,9 +47,9 @@ class EveryLoss : public testing::TestWithParam<bool> {
   using Row = std::array<OpenFile, kCallsAfterLoss>;
   static inline const FileLock kWholeFile{.owner = 1, .mode = LockMode::kExclusive};
 
-  void start(bool lapses) {
+  EveryLoss() {
     SimClusterOptions options{.mounts = 2, .client = {.names_local = true, .clone_min_bytes = 1}};
-    if (!lapses) options.master.session_grace = {};
+    options.master.session_grace = {};
     options.before_mount = [this](size_t mount, ClientOptions& client) {
       if (mount != 0) return;
       if (!memory_file_) memory_file_ = OwnedFile(*StateMemory::create(client.write_buffer_bytes));
@@ -129,10 +122,8 @@ class EveryLoss : public testing::TestWithParam<bool> {
   }
   OpenFile make_locked_file(Lost lost) {
     const OpenFile file = make_file("old");
-    FileLock wanted = kWholeFile;
-    if (lost == Lost::kSqliteLock) wanted = {.owner = 1, .mode = wanted.mode, .start = 0x40000000, .end = 0x400001ff};
-    const bool locks = lost == Lost::kLock || lost == Lost::kSqliteLock || lost == Lost::kLockAndData;
-    EXPECT_EQ(locks ? lock(file, wanted) : '.', '.');
+    const bool locks = lost == Lost::kLock || lost == Lost::kLockAndData;
+    EXPECT_EQ(locks ? lock(file, kWholeFile) : '.', '.');
     return file;
   }
   // The other mount needs a file that the silent one has written.
@@ -200,14 +191,8 @@ class EveryLoss : public testing::TestWithParam<bool> {
   int files_ = 0;
 };
 
-TEST_P(EveryLoss, OfALockStopsChangesUntilTheNextLockCall) {
-  start(true);
-  expect_results(kLossesWithLapses);
-}
-
-TEST_P(EveryLoss, IsReportedOnceIfSessionsDoNotLapse) {
-  start(false);
-  expect_results(kLossesWithoutLapses);
+TEST_P(EveryLoss, FencesItsHandleOrIsReportedOnce) {
+  expect_results(kLosses);
 }
 
 INSTANTIATE_TEST_SUITE_P(Remounts, EveryLoss, testing::Bool());

@@ -1,248 +1,362 @@
-// A handle loses its lock, its data and a change of its file with the session. It reports all of this with one EIO.
+// Jobs lose locks, data and changes with the session. They are fenced, and their files are saved.
 #include <cerrno>
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <map>
+#include <set>
 
 #include "common/runtime/owned_file.h"
 #include "fs/client/state/state_memory.h"
+#include "tests/sim/keep_result.h"
 #include "tests/sim/sim_files.h"
 
-namespace cairn {
+namespace cairn::lost_session {
 namespace {
 
 using namespace std::chrono_literals;
+using testing::ElementsAre;
+using testing::Pair;
+
+// The process groups of the tests. kHidden is outside the mount's PID namespace.
+enum Group : uint32_t { kLocker = 1, kWriter, kMover, kSyncer, kBystander, kHidden };
+
+// A request's number begins with its group.
+class ScriptedCallers final : public JobSource, public KernelCaches {
+ public:
+  RequestId request_of(Group group) { return uint64_t{group} << 32 | ++requests_; }
+  std::optional<uint32_t> group_of(RequestId request) override {
+    return request >> 32 == kHidden ? std::nullopt : std::optional<uint32_t>(request >> 32);
+  }
+  bool has_processes(uint32_t group) override { return !ended.contains(group); }
+  Task<void> forget_pages(InodeId /*inode*/) override { co_return; }
+  Task<void> forget_attributes(InodeId /*inode*/) override { co_return; }
+  Task<void> forget_name(InodeId /*directory*/, std::string /*name*/) override { co_return; }
+  Task<void> forget_everything() override { co_return; }
+  bool knows(InodeId /*inode*/) const override { return false; }
+
+  std::set<uint32_t> ended;
+
+ private:
+  uint32_t requests_ = 0;
+};
 
 enum class SessionEnd { kMachineSleeps, kNextProcessIsLate, kNextProcessGivesUp };
 
 class LostSession : public testing::TestWithParam<SessionEnd> {
  protected:
-  static constexpr RequestId kUnanswered = 42;
+  static constexpr uint32_t kUser = 1000, kMounter = 5;
 
   LostSession() {
-    SimClusterOptions options;
+    SimClusterOptions options{.mounts = 2, .client = {.names_local = true}};
     options.master.session_grace = 0s;
-    options.client.names_local = true;
-    options.before_mount = [this](size_t, ClientOptions& client) {
+    options.before_mount = [this](size_t mount, ClientOptions& client) {
+      if (mount != 0) return;
       if (!memory_file_) memory_file_ = OwnedFile(*StateMemory::create(client.write_buffer_bytes));
       memory_ = client.memory = std::move(*StateMemory::open(memory_file_.fd(), [](uint64_t) { return true; }));
-      client.starts_new_session = GetParam() == SessionEnd::kNextProcessGivesUp;
+      client.starts_new_session = std::exchange(gives_up_, false);
+      client.saves_files_as = {.uid = kMounter};
+    };
+    options.on_mount = [this](size_t mount, World&, FS& fs) {
+      if (mount == 0) fs.set_kernel_caches(callers_.get());
+      if (mount == 0) fs.set_job_source(callers_);
+      fs.kernel_is_served();
+      return nullptr;
     };
     cluster_.emplace(5, options);
     CHECK(cluster_->start());
-    cluster_->simulator().run_for(2s);
-    file_ = **cluster_->run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "f"); });
-    directory_ = make_directory(kRootInode);
-    EXPECT_EQ(lock(), 0);
-    EXPECT_EQ(write(), 0);
-    EXPECT_EQ(fsync(), 0);
-    make_directory(directory_);
-    EXPECT_EQ(errno_of([this](FS& fs) { return fs.set_xattr(file_.inode, "user.a", "b", false, false); }), 0);
-    EXPECT_EQ(write(kUnanswered), 0);
-    end_session();
+    run_for(2s);
+    directory_ = make_directory(kBystander, kRootInode, "d").value().attributes.inode;
   }
-  void end_session() {
-    SimNode& node = cluster_->mount_node(0);
-    if (GetParam() == SessionEnd::kMachineSleeps) {
-      node.pause();
-      cluster_->simulator().run_for(30s);
-      node.resume();
-      cluster_->simulator().run_for(2s);
-      return;
-    }
+
+  void run_for(Duration time) { cluster_->simulator().run_for(time); }
+  void replace_process(Duration pause = {}) {
     memory_.lock()->commit();
     memory_.lock()->detach();
-    node.crash(Crash::kProcess);
-    if (GetParam() == SessionEnd::kNextProcessIsLate) cluster_->simulator().run_for(30s);
+    cluster_->mount_node(0).crash(Crash::kProcess);
+    run_for(pause);
     cluster_->start_mount(0);
     CHECK(cluster_->wait_for_mount(0));
   }
-  int errno_of(std::function<Task<Result<void>>(FS&)> call) {
-    const Result<void> result = cluster_->run<Result<void>>(0, std::move(call)).value();
-    return result ? 0 : result.error().as_errno();
-  }
-  InodeId make_directory(InodeId parent) {
-    const auto make = [parent](FS& fs) { return fs.make_directory(parent, "d", 0755, {}); };
-    return cluster_->run<Result<Entry>>(0, make).value()->attributes.inode;
-  }
-  int lock(const FileLock& wanted = {.owner = 1}) {
-    return errno_of([&](FS& fs) { return fs.set_lock(file_.handle, wanted, nullptr); });
-  }
-  int truncate() {
-    const auto cut = [this](FS& fs) { return fs.set_attributes(file_.inode, {.size = 1, .handle = file_.handle}); };
-    const Result<AttributesView> result = cluster_->run<Result<AttributesView>>(0, cut).value();
-    return result ? 0 : result.error().as_errno();
-  }
-  int write(RequestId request = 0) {
-    return errno_of([&](FS& fs) { return fs.write(file_.handle, 0, Buffer::copy_of("data"), {}, request); });
-  }
-  int fsync() {
-    return errno_of([this](FS& fs) { return fs.fsync(file_.handle, false); });
+  // `meanwhile` runs when the masters have ended it, unless the mount itself does so.
+  void end_session(const std::function<void()>& meanwhile = [] {}) {
+    const SessionId before = cluster_->file_system(0)->session();
+    gives_up_ = GetParam() == SessionEnd::kNextProcessGivesUp;
+    if (!gives_up_) {
+      cluster_->mount_node(0).pause();
+      run_for(30s);
+      meanwhile();
+    }
+    GetParam() == SessionEnd::kMachineSleeps ? cluster_->mount_node(0).resume() : replace_process();
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return cluster_->file_system(0)->session() != before; }, 10s));
+    run_for(10ms);
   }
 
+  // ---- the calls of a job. `call` gets the file system and the request.
+  template <class T, class Call>
+  Result<T> as(Group group, Call call) {
+    const RequestId request = callers_->request_of(group);
+    const Result<T> result = cluster_->run<Result<T>>(0, [&](FS& fs) { return call(fs, request); }).value();
+    (void)cluster_->file_system(0)->answering(request);
+    return result;
+  }
+  static int errno_of(const auto& result) { return result ? 0 : result.error().as_errno(); }
+  static Caller user(RequestId request) { return {.uid = kUser, .gid = kUser, .request = request}; }
+  Result<Entry> make_directory(Group group, InodeId parent, const char* name) {
+    return as<Entry>(group,
+                     [&](FS& fs, RequestId request) { return fs.make_directory(parent, name, 0755, user(request)); });
+  }
+  OpenFile create(Group group, InodeId parent, const char* name, std::string_view content) {
+    const auto make = [&](FS& fs, RequestId request) { return fs.create(parent, name, 0644, user(request)); };
+    const InodeId inode = as<Entry>(group, make).value().attributes.inode;
+    const OpenFile file{inode, cluster_->file_system(0)->opened_by_create(inode, {.write = true}).value()};
+    EXPECT_EQ(write(group, file, 0, content), 0);
+    return file;
+  }
+  OpenFile create_durably(Group group, const char* name) {
+    const OpenFile file = create(group, directory_, name, "old");
+    EXPECT_EQ(sync_mount(), 0);
+    return file;
+  }
+  Result<OpenFile> open(Group group, InodeId inode, OpenFlagsFs flags) {
+    const auto opened =
+        as<FS::Opened>(group, [&](FS& fs, RequestId request) { return fs.open(inode, flags, request); });
+    return opened ? Result<OpenFile>(OpenFile{inode, opened->handle}) : opened.error();
+  }
+  int write(Group group, OpenFile file, uint64_t offset = 0, std::string_view text = "new") {
+    return errno_of(as<void>(group, [&](FS& fs, RequestId request) {
+      return fs.write(file.handle, offset, Buffer::copy_of(text), {}, request);
+    }));
+  }
+  int fsync(Group group, OpenFile file) {
+    return errno_of(as<void>(group, [&](FS& fs, RequestId request) { return fs.fsync(file.handle, false, request); }));
+  }
+  int lock(Group group, OpenFile file) {
+    const FileLock shared{.owner = group, .mode = LockMode::kShared};
+    return errno_of(
+        as<void>(group, [&](FS& fs, RequestId request) { return fs.set_lock(file.handle, shared, nullptr, request); }));
+  }
+  int change(Group group, InodeId inode, FS::Changes changes) {
+    return errno_of(as<AttributesView>(group, [&](FS& fs, RequestId request) {
+      changes.request = request;
+      return fs.set_attributes(inode, changes);
+    }));
+  }
+  int rename(Group group, InodeId parent, const char* from, const char* to) {
+    return errno_of(as<void>(
+        group, [&](FS& fs, RequestId request) { return fs.rename(parent, from, parent, to, 0, {}, request); }));
+  }
+  int remove(Group group, InodeId parent, const char* name) {
+    return errno_of(as<void>(group, [&](FS& fs, RequestId request) { return fs.unlink(parent, name, {}, request); }));
+  }
+  void close(OpenFile file) { cluster_->mount_node(0).spawn(cluster_->file_system(0)->release(file.handle)); }
+  int sync_mount() {
+    return errno_of(cluster_->run<Result<void>>(0, [](FS& fs) { return fs.sync_mount(kNever); }).value());
+  }
+
+  // The errors of several changes that the job has not tried before.
+  std::set<int> errors_of_changes(Group group, InodeId file) {
+    const OpenFile reader = open(group, file, {.read = true}).value();
+    const std::string name = std::to_string(++names_);
+    return {errno_of(make_directory(group, directory_, name.c_str())), errno_of(open(group, file, {.write = true})),
+            change(group, file, {.mode = 0600}), change(group, file, {.size = 1}), lock(group, reader)};
+  }
+
+  // What the other mount finds in the directories `.recovered-*` of a directory: by path, the owner, the mode and the
+  // content.
+  using Saved = std::map<std::string, std::string>;
+  void add_saved(InodeId directory, const std::string& path, Saved& saved) {
+    const auto list = [&](FS& fs) { return fs.read_directory(directory, 0, 100, true); };
+    const FS::Listing listing = cluster_->run<Result<FS::Listing>>(1, list).value().value();
+    for (const DirectoryEntry& entry : listing.entries) {
+      if (path.empty() && !entry.name.starts_with(".recovered-mount0-")) continue;
+      const auto stat = [&](FS& fs) { return fs.get_attributes(entry.inode); };
+      const Attributes found = cluster_->run<Result<AttributesView>>(1, stat).value()->attributes;
+      const std::string name = path.empty() ? "." : path + '/' + entry.name;
+      saved[name] = fmt::format("{} {:o}", found.uid, found.mode);
+      if (found.type == FileType::kDirectory) add_saved(entry.inode, name, saved);
+      const auto read = [&](FS& fs) { return read_range(fs, entry.inode, 0, 100); };
+      if (found.type == FileType::kRegular)
+        saved[name] += ' ' + std::string(flatten(cluster_->run<Result<Payload>>(1, read).value().value()).view());
+    }
+  }
+  Saved saved_in(InodeId directory) {
+    (void)sync_mount();
+    Saved saved;
+    add_saved(directory, "", saved);
+    return saved;
+  }
+
+  const std::shared_ptr<ScriptedCallers> callers_ = std::make_shared<ScriptedCallers>();
   OwnedFile memory_file_;
   std::weak_ptr<StateMemory> memory_;  // the process owns it
+  bool gives_up_ = false;
   std::optional<SimCluster> cluster_;
-  OpenFile file_;
-  InodeId directory_;  // it loses a new name
+  InodeId directory_;  // the mount changes it locally
+  int names_ = 0;
 };
 
-TEST_P(LostSession, AWriteReportsAllLosses) {
-  EXPECT_EQ(write(kUnanswered), EIO);
-  EXPECT_EQ(write(), 0);
-  EXPECT_EQ(write(), 0);
-  EXPECT_EQ(fsync(), 0);
-  EXPECT_EQ(lock(), 0);
-}
+// ---------------------------------------------------------------- fences
 
-TEST_P(LostSession, AnFsyncReportsAllLosses) {
-  EXPECT_EQ(fsync(), EIO);
-  EXPECT_EQ(write(), 0);
-  EXPECT_EQ(fsync(), 0);
-}
-
-TEST_P(LostSession, ASyncOfTheMountReportsTheLossOnce) {
-  const auto sync = [](FS& fs) { return fs.sync_mount(kNever); };
-  EXPECT_EQ(errno_of(sync), EIO);
-  EXPECT_EQ(errno_of(sync), 0);
-  EXPECT_EQ(fsync(), EIO);
-}
-
-// PostgreSQL syncs in one process what others have written and closed.
-TEST_P(LostSession, AnFsyncThroughALaterHandleReportsLostData) {
-  EXPECT_EQ(fsync(), EIO);
-  EXPECT_EQ(write(), 0);
+TEST_P(LostSession, FencesOnlyTheJobsThatHaveLostSomething) {
+  const OpenFile locked = create_durably(kLocker, "lock"), guarded = create_durably(kLocker, "guarded");
+  const OpenFile written = create_durably(kWriter, "written"), idle = create_durably(kBystander, "idle");
+  const OpenFile synced = open(kSyncer, written.inode, {.write = true}).value();
+  EXPECT_EQ(lock(kLocker, locked), 0);
+  for (const uint64_t end : {3, 6})  // the second fsync needs no commit
+    EXPECT_EQ(write(kSyncer, synced, end) + fsync(kSyncer, synced), 0);
+  EXPECT_EQ(write(kWriter, written), 0);
+  close(written);
+  ASSERT_TRUE(make_directory(kMover, directory_, "lost"));
   end_session();
-  const auto open = [this](FS& fs) { return fs.open(file_.inode, {.write = true}); };
-  file_.handle = cluster_->run<Result<FS::Opened>>(0, open).value()->handle;
-  EXPECT_EQ(fsync(), EIO);
-  EXPECT_EQ(fsync(), 0);
+
+  for (int process = 0; process < 2; ++process, replace_process()) {
+    for (const Group group : {kLocker, kWriter, kMover}) {
+      EXPECT_THAT(errors_of_changes(group, idle.inode), ElementsAre(EIO)) << group;
+      EXPECT_EQ(remove(group, directory_, "idle"), EIO) << group;
+      EXPECT_EQ(write(group, idle), EIO) << group << " has inherited this handle";
+    }
+    EXPECT_EQ(write(kBystander, guarded), EIO) << "a fenced job has opened it";
+    for (const Group group : {kSyncer, kBystander})
+      EXPECT_THAT(errors_of_changes(group, idle.inode), ElementsAre(0)) << group;
+    EXPECT_EQ(write(kBystander, idle) + fsync(kBystander, idle), 0);
+  }
+}
+
+TEST_P(LostSession, AFenceEndsWithItsJobButNotForItsHandles) {
+  const OpenFile file = create_durably(kLocker, "f");
+  EXPECT_EQ(lock(kLocker, file), 0);
+  end_session();
+  run_for(1h);
+  EXPECT_THAT(errors_of_changes(kLocker, file.inode), ElementsAre(EIO));
+  callers_->ended = {kLocker};
+  run_for(1s);
+  callers_->ended.clear();  // another job gets the number
+  EXPECT_THAT(errors_of_changes(kLocker, file.inode), ElementsAre(0));
+  EXPECT_EQ(write(kLocker, file), EIO);
+}
+
+TEST_P(LostSession, TheDirtyPagesOfAFencedJobAreRefused) {
+  const OpenFile locked = create_durably(kLocker, "lock");
+  const OpenFile mapped = open(kLocker, create_durably(kWriter, "f").inode, {.read = true, .write = true}).value();
+  const auto store = [&](FS& fs) { return fs.write_pages(mapped.handle, 0, Buffer::copy_of("new")); };
+  EXPECT_EQ(lock(kLocker, locked), 0);
+  end_session();
+  const OpenFile later = open(kBystander, mapped.inode, {.read = true, .write = true}).value();
+  EXPECT_EQ(errno_of(cluster_->run<Result<void>>(0, store).value()), EIO);
+  EXPECT_EQ(write(kBystander, later), 0);
+}
+
+TEST_P(LostSession, HiddenCallersLoseTheirWritableHandlesInThatDirectory) {
+  const OpenFile locked = create_durably(kHidden, "db-shm"), log = create_durably(kHidden, "db-wal");
+  EXPECT_EQ(lock(kHidden, locked), 0);
+  end_session();
+  EXPECT_EQ(write(kHidden, log), EIO);
+  EXPECT_THAT(errors_of_changes(kHidden, log.inode), ElementsAre(0));
+}
+
+// PostgreSQL syncs in one process group what others have written and closed.
+TEST_P(LostSession, AnotherJobLearnsOfTheLossOnce) {
+  const OpenFile file = create_durably(kWriter, "f");
+  EXPECT_EQ(write(kWriter, file), 0);
+  ASSERT_TRUE(make_directory(kWriter, directory_, "lost"));
+  end_session();
+  const OpenFile later = open(kSyncer, file.inode, {.write = true}).value();
+  const auto sync_directory = [this](FS& fs, RequestId request) { return fs.fsync_directory(directory_, request); };
+  for (const int expected : {EIO, 0}) {
+    EXPECT_EQ(sync_mount(), expected);
+    EXPECT_EQ(fsync(kSyncer, later), expected);
+    EXPECT_EQ(errno_of(as<void>(kSyncer, sync_directory)), expected);
+  }
 }
 
 TEST_P(LostSession, AFileWithLostDataDoesNotReplaceAnother) {
-  ASSERT_TRUE(cluster_->run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "good"); }).value());
-  EXPECT_EQ(errno_of([](FS& fs) { return fs.rename(kRootInode, "f", kRootInode, "good", 0); }), EIO);
+  create_durably(kBystander, "good");
+  EXPECT_EQ(write(kWriter, create_durably(kWriter, "f")), 0);
+  end_session();
+  EXPECT_EQ(rename(kBystander, directory_, "f", "good"), EIO);
 }
 
-TEST_P(LostSession, AKilledWriterLeavesTheErrorToOthers) {
-  auto killed = [] { return false; };
-  EXPECT_NE(errno_of([&](FS& fs) { return fs.write(file_.handle, 0, Buffer::copy_of("data"), killed); }), 0);
-  EXPECT_EQ(fsync(), EIO);
+// ---------------------------------------------------------------- saved files
+
+TEST_P(LostSession, ANewTreeIsSavedInItsShape) {
+  const InodeId tree = make_directory(kMover, directory_, "tree").value().attributes.inode;
+  const InodeId below = make_directory(kMover, tree, "below").value().attributes.inode;
+  const OpenFile file = create(kMover, below, "temporary", "content");
+  close(create(kMover, tree, "removed", "gone"));
+  EXPECT_EQ(remove(kMover, tree, "removed") + rename(kMover, below, "temporary", "final"), 0);
+  EXPECT_EQ(change(kMover, file.inode, {.mode = 0440, .uid = 7}) + change(kMover, below, {.mode = 0550}), 0);
+  end_session();
+  EXPECT_THAT(saved_in(directory_),
+              ElementsAre(Pair(".", "1000 700"), Pair("./tree", "1000 755"), Pair("./tree/below", "1000 550"),
+                          Pair("./tree/below/final", "7 440 content")));
 }
 
-TEST_P(LostSession, TheCloseOfAChildProcessLeavesTheErrorToOthers) {
-  EXPECT_EQ(errno_of([this](FS& fs) { return fs.flush(file_.handle); }), EIO);
-  EXPECT_EQ(fsync(), EIO);
-  EXPECT_EQ(errno_of([this](FS& fs) { return fs.flush(file_.handle); }), 0);
+TEST_P(LostSession, AnOlderFileGetsOnlyItsUnsyncedWrites) {
+  const OpenFile file = create_durably(kWriter, "f");
+  EXPECT_EQ(write(kWriter, file, 2, "first") + write(kWriter, file, 4, "LAST"), 0);
+  end_session();
+  EXPECT_THAT(saved_in(directory_), ElementsAre(Pair(".", "1000 700"), Pair(fmt::format("./inode-{}", file.inode),
+                                                                            std::string("1000 600 \0\0fiLAST", 17))));
 }
 
-// Programs ignore errors of fallocate(2), and write the data themselves if copy_file_range(2) fails.
-TEST_P(LostSession, OptionalCallsLeaveTheErrorToOthers) {
-  const auto change = [this](FS::RangeChange how) {
-    return errno_of([&](FS& fs) { return fs.change_range(file_.handle, how, 0, 4096, true, {}); });
-  };
-  const auto prepare = [this](FS& fs) { return fs.prepare_write(file_.handle, [] { return false; }); };
-  const auto copy = [this](FS& fs) { return fs.copy_range(file_.handle, 0, file_.handle, 4, 4, {}); };
-  EXPECT_TRUE(cluster_->run<Result<Attributes>>(0, prepare).value());
-  EXPECT_EQ(change(FS::RangeChange::kAllocate), 0);
-  EXPECT_EQ(change(FS::RangeChange::kPunch), EIO);
-  EXPECT_EQ(cluster_->run<Result<uint64_t>>(0, copy).value().error().as_errno(), EIO);
-  EXPECT_EQ(write(), EIO);
-  EXPECT_EQ(change(FS::RangeChange::kPunch), 0);
-}
-
-TEST_P(LostSession, TheErrorOfALockDoesNotHideLostData) {
-  EXPECT_EQ(lock(), EIO);
-  EXPECT_EQ(lock(), 0);
-  EXPECT_EQ(fsync(), EIO);
-  EXPECT_EQ(fsync(), 0);
-}
-
-TEST_P(LostSession, ATruncationReportsTheLostLockButNotTheLostData) {
-  EXPECT_EQ(truncate(), EIO);
-  EXPECT_EQ(truncate(), 0);
-  EXPECT_EQ(fsync(), EIO);
-}
-
-TEST_P(LostSession, SqliteCannotRollBackWithoutItsLock) {
-  const FileLock exclusive{.owner = 1, .mode = LockMode::kExclusive, .start = 0x40000000, .end = 0x400001ff};
-  EXPECT_EQ(fsync(), EIO);
-  EXPECT_EQ(lock(exclusive), 0);
-  for (int loss = 0; loss < 2; ++loss) {  // the second process must inherit the state
-    end_session();
-    EXPECT_EQ(write(), EIO);
-    EXPECT_EQ(truncate(), EIO);
-    EXPECT_EQ(write(), EIO);
-  }
-  EXPECT_EQ(lock(exclusive), 0);
-  EXPECT_EQ(write(), 0);
-  EXPECT_EQ(truncate(), 0);
-}
-
-TEST_P(LostSession, ADirectoryReportsItsLossMuchLater) {
-  cluster_->simulator().run_for(10s);
-  for (const int expected : {EIO, 0})
-    EXPECT_EQ(errno_of([this](FS& fs) { return fs.fsync_directory(directory_); }), expected);
+TEST_P(LostSession, NothingIsSavedIfOnlyLocksAreLost) {
+  EXPECT_EQ(lock(kLocker, create_durably(kLocker, "f")), 0);
+  end_session();
+  EXPECT_TRUE(saved_in(directory_).empty() && saved_in(kRootInode).empty());
 }
 
 INSTANTIATE_TEST_SUITE_P(All, LostSession,
                          testing::Values(SessionEnd::kMachineSleeps, SessionEnd::kNextProcessIsLate,
                                          SessionEnd::kNextProcessGivesUp));
 
-// A thread acts like `mv`: it has closed its copy, and makes no call while the session ends.
-class LostCopy : public LostSession {
- protected:
-  static constexpr uint32_t kMover = 7, kBystander = 8;
+using LostInSleep = LostSession;
 
-  LostCopy() {
-    directory_ = make_directory(directory_);  // the mount changes a new directory locally
-    EXPECT_EQ(create("original", kBystander), 0);
-    EXPECT_EQ(create("lock", kMover), 0);
-    EXPECT_EQ(errno_of([this](FS& fs) { return fs.fsync_directory(directory_); }), 0);
-    EXPECT_EQ(create("copy", kMover), 0);
+// As SQLite's removal of its journal, which may be the next holder's by then.
+TEST_P(LostInSleep, ARemovalThatHasWaitedMeetsTheFence) {
+  std::map<Group, std::shared_ptr<std::optional<Result<void>>>> removed;
+  for (const Group group : {kLocker, kHidden, kBystander}) {
+    const OpenFile file = create_durably(group, std::to_string(group).c_str());
+    EXPECT_EQ(group == kBystander ? 0 : lock(group, file), 0);
+    removed[group] = std::make_shared<std::optional<Result<void>>>();
+  }
+  cluster_->block_masters(cluster_->mount_node(0));
+  run_for(30s);
+  for (const auto& [group, result] : removed) {
+    Task<Result<void>> removal =
+        cluster_->file_system(0)->unlink(directory_, std::to_string(group), {}, callers_->request_of(group));
+    cluster_->mount_node(0).spawn(keep_result(std::move(removal), result));
+  }
+  cluster_->simulator().unblock_all();
+  run_for(20s);
+  for (const auto& [group, result] : removed)
+    EXPECT_EQ(errno_of(result->value()), group == kBystander ? 0 : EIO) << group;
+}
+
+TEST_P(LostInSleep, FilesOfARemovedDirectoryGoToTheMountsUser) {
+  EXPECT_EQ(sync_mount(), 0);
+  close(create(kMover, directory_, "f", "content"));
+  end_session([this] {
+    EXPECT_TRUE(cluster_->run<Result<void>>(1, [](FS& fs) { return fs.remove_directory(kRootInode, "d"); }).value());
+  });
+  EXPECT_THAT(saved_in(kRootInode), ElementsAre(Pair(".", "5 700"), Pair("./f", "1000 644 content")));
+}
+
+TEST_P(LostInSleep, SavingOutlastsCrashesAndFurtherSessions) {
+  for (int step = 0; step < 16; ++step) {
+    const InodeId parent =
+        make_directory(kBystander, directory_, std::to_string(step).c_str()).value().attributes.inode;
+    (void)sync_mount();
+    close(create(kHidden, parent, "f", "content"));
     end_session();
+    const auto is_saving = [this] { return !cluster_->file_system(0)->unsynced().empty(); };
+    ASSERT_TRUE(step < 2 || cluster_->simulator().run_until(is_saving, 10s));
+    run_for(step / 2 * 400us);
+    step % 2 == 0 ? replace_process() : end_session();
+    EXPECT_THAT(saved_in(parent), testing::Contains(Pair("./f", "1000 644 content"))) << step;
   }
-  int create(const char* name, uint32_t thread) {
-    const auto make = [&](FS& fs) { return fs.make_symlink(directory_, name, "target", {.pid = thread}); };
-    const Result<Entry> made = cluster_->run<Result<Entry>>(0, make).value();
-    return made ? 0 : made.error().as_errno();
-  }
-  int remove(const char* name, uint32_t thread) {
-    return errno_of([&](FS& fs) { return fs.unlink(directory_, name, {.thread = thread}); });
-  }
-};
-
-TEST_P(LostCopy, FailsTheNextCreationOfItsThread) {
-  EXPECT_EQ(create("other", kBystander), 0);
-  EXPECT_EQ(create("copy", kMover), EIO);
-  EXPECT_EQ(create("copy", kMover), 0);
-  EXPECT_EQ(remove("original", kMover), 0);
 }
 
-TEST_P(LostCopy, KeepsItsThreadFromRemovingTheFilesOfOthers) {
-  EXPECT_EQ(remove("original", kMover), EIO);
-  EXPECT_EQ(remove("lock", kMover), 0);
-  EXPECT_EQ(remove("original", kMover), EIO);
-  EXPECT_EQ(remove("original", kBystander), 0);
-}
-
-TEST_P(LostCopy, IsReportedAlthoughAnotherProgramHasSyncedTheMount) {
-  EXPECT_EQ(errno_of([](FS& fs) { return fs.sync_mount(kNever); }), EIO);
-  EXPECT_EQ(create("copy", kMover), EIO);
-}
-
-TEST_P(LostCopy, IsNotReportedToALaterThreadWithTheSameId) {
-  cluster_->simulator().run_for(11min);
-  EXPECT_EQ(remove("original", kMover), 0);
-}
-
-TEST_P(LostCopy, FailsNoRemovalThatWaitsForAMuchLaterSession) {
-  const auto waited = [this](FS& fs) { return fs.unlink(directory_, "original", {.session = SessionId(999)}); };
-  EXPECT_EQ(errno_of(waited), EIO);
-  cluster_->simulator().run_for(11min);
-  end_session();
-  EXPECT_EQ(errno_of(waited), 0);
-}
-
-INSTANTIATE_TEST_SUITE_P(All, LostCopy, testing::Values(SessionEnd::kMachineSleeps));
+INSTANTIATE_TEST_SUITE_P(All, LostInSleep, testing::Values(SessionEnd::kMachineSleeps));
 
 // A change waits for the masters, and its lock ends meanwhile.
 enum class WaitingChange { kWrite, kAppend, kPunch, kTruncate, kExtend, kClone };
@@ -312,4 +426,4 @@ INSTANTIATE_TEST_SUITE_P(All, LostLock,
                                          WaitingChange::kTruncate, WaitingChange::kExtend, WaitingChange::kClone));
 
 }  // namespace
-}  // namespace cairn
+}  // namespace cairn::lost_session

@@ -523,6 +523,7 @@ TEST_F(CoherenceWithoutGrace, AnFsyncEndsWithItsSession) {
   cluster_.simulator().unblock_all();
   ASSERT_TRUE(cluster_.simulator().run_until([&] { return synced.has_value(); }, 10s));
   EXPECT_FALSE(synced->has_value());
+  ours = open(0, file);
   write(0, ours, 0, "again");
   run_void(0, [&](FS& fs) { return fs.fsync(ours, false); });
   EXPECT_EQ(read(1, open(1, file)), "againe");

@@ -146,14 +146,14 @@ TEST_F(WithoutSpace, AfterATimeoutAnotherMountReadsWhatAllReplicasHave) {
   EXPECT_GE(kernel.asked, 1u);
   cluster_.file_system(0)->set_kernel_caches(nullptr);
   EXPECT_EQ(fsync(), ErrorCode::kNoSpace);
-  EXPECT_EQ(fsync(), ErrorCode{}) << "the loss is reported once";
+  EXPECT_EQ(fsync(), ErrorCode::kIo) << "a second try must not hide the loss";
   expect_on_all_mounts(old_);
   cut_power(cluster_);
   ASSERT_TRUE(cluster_.start());
   expect_on_all_mounts(old_);
 }
 
-// As a logger does: it goes on after errors. The lost append lies in an open chunk, or crosses into a new one.
+// As a logger does: it reopens its file after errors. The lost append lies in an open chunk, or crosses into a new one.
 class LostAppend : public WithoutSpace, public testing::WithParamInterface<uint64_t> {};
 
 TEST_P(LostAppend, LeavesNoZerosInTheFile) {
@@ -164,6 +164,8 @@ TEST_P(LostAppend, LeavesNoZerosInTheFile) {
   EXPECT_EQ(read_on(1, start).find('\0'), std::string::npos);
   free_the_disks();
   EXPECT_EQ(fsync(), ErrorCode::kNoSpace);
+  const auto open = [this](FS& fs) { return fs.open(file_.inode, {.write = true}); };
+  file_.handle = cluster_.run<Result<FS::Opened>>(0, open).value().value().handle;
   const auto append = [this](FS& fs) { return fs.append(file_.handle, Buffer::copy_of("c")); };
   const Result<uint64_t> at = cluster_.run<Result<uint64_t>>(0, append).value();
   ASSERT_TRUE(at);

@@ -147,7 +147,7 @@ Task<Result<void>> MemoryFileSystem::fsync_directory(InodeId, RequestId) {
   co_return Result<void>();
 }
 
-Task<Result<void>> MemoryFileSystem::set_lock(HandleId id, FileLock lock, std::shared_ptr<LockWait> wait) {
+Task<Result<void>> MemoryFileSystem::set_lock(HandleId id, FileLock lock, std::shared_ptr<LockWait> wait, RequestId) {
   if (!handles_.contains(id)) co_return Error(ErrorCode::kBadHandle);
   InodeId inode = handles_.at(id).inode;
   if (wait) wait->when_given_up([this] { changed_.notify_all(); });

@@ -89,7 +89,8 @@ class MemoryFileSystem final : public FileSystem {
   Task<Result<void>> fsync(HandleId handle, bool data_only, RequestId request = 0) override;
   Task<Result<void>> fsync_directory(InodeId directory, RequestId request = 0) override;
   Task<void> release(HandleId handle) override;
-  Task<Result<void>> set_lock(HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait) override;
+  Task<Result<void>> set_lock(HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait,
+                              RequestId request) override;
   Task<Result<std::optional<FileLock>>> test_lock(HandleId handle, FileLock lock) override;
   Task<void> release_locks(HandleId handle, uint64_t owner) override;
   bool has_locks(InodeId inode) const override { return locks_.contains(inode) && !locks_.at(inode).empty(); }

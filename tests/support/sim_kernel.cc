@@ -170,6 +170,7 @@ Task<SimKernel::Answer> SimKernel::ask(uint32_t opcode, uint64_t inode, std::str
   auto answer = std::make_shared<Answer>();
   auto promise = std::make_shared<Promise<bool>>(world_.executor());
   Future<bool> answered = promise->future();
+  if (caller == 0 && threads_.contains(inode)) caller = threads_.at(inode);
   fuse_in_header head{.len = static_cast<uint32_t>(sizeof head + body.size()),
                       .opcode = opcode,
                       .unique = next_unique_,

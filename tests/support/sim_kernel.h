@@ -98,6 +98,9 @@ class SimKernel final : public KernelDevice {
   ssize_t send(const iovec* pieces, int count) override;
   Task<int> notify(std::string message, std::shared_ptr<std::atomic<bool>> begun) override;
   std::string about(int thread, const char* file) override;
+  // Each thread is a process group.
+  uint32_t group_of(int thread) override { return static_cast<uint32_t>(thread); }
+  bool has_processes(uint32_t group) override { return !ended_.contains(group); }
   // Set if the process asked for something that is blocked by one of its own callers: a real process would hang.
   const std::string& hangs() const { return hangs_; }
   uint64_t answers() const { return answers_; }
@@ -172,6 +175,9 @@ class SimKernel final : public KernelDevice {
   // The replayed calls that have succeeded since the last call.
   std::vector<ReplayCall::Kind> take_replayed() { return std::exchange(replayed_, {}); }
   uint32_t new_thread() { return next_thread_++; }
+  // From now on, this thread makes the calls about this inode, and about the names in it.
+  void set_thread(uint64_t inode, uint32_t thread) { threads_[inode] = thread; }
+  void end_thread(uint32_t thread) { ended_.insert(thread); }
   bool has_replayers_lock(uint32_t thread) const { return replayers_.contains(thread); }
 
   struct Lock {
@@ -200,6 +206,7 @@ class SimKernel final : public KernelDevice {
   // Returns whether another lock conflicts.
   Task<Sys<bool>> test_lock(FilePtr file, Lock lock);
 
+  uint64_t last_handle() const { return files_; }
   static uint64_t inode_of(const FilePtr& file);
   static uint64_t handle_of(const FilePtr& file);  // unique in this kernel; not the number that the mount uses
   // Number of replies whose attributes were ignored, because the inode was invalidated or changed in the meantime.
@@ -345,6 +352,8 @@ class SimKernel final : public KernelDevice {
   uint64_t next_unique_ = 2;
   std::set<uint32_t> executing_;  // threads in execve()
   std::set<uint32_t> killed_;     // threads
+  std::set<uint32_t> ended_;      // threads
+  std::map<uint64_t, uint32_t> threads_;  // by inode
   bool is_exiting_ = false;
   uint32_t next_thread_ = 1000;
   std::string hangs_;

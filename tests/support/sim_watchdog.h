@@ -41,6 +41,8 @@ class SimWatchdog final : public KernelDevice {
   ssize_t send(const iovec* pieces, int count) override;
   Task<int> notify(std::string message, std::shared_ptr<std::atomic<bool>> begun) override;
   std::string about(int thread, const char* file) override { return kernel().about(thread, file); }
+  uint32_t group_of(int thread) override { return kernel().group_of(thread); }
+  bool has_processes(uint32_t group) override { return kernel().has_processes(group); }
 
  private:
   SimKernel& kernel() { return *cluster_.kernel_node(mount_).program<SimKernel>(); }

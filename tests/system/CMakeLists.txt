@@ -81,6 +81,7 @@ cairn_system_test(restart_programs_test restart_programs_test.py LABELS ci
 cairn_system_test(restart_programs_long_test restart_programs_test.py LABELS long
   ARGS --seconds 120 READS deploy/examples)
 cairn_system_test(local_names_test local_names_test.py LABELS ci)
+cairn_system_test(jobs_test jobs_test.py LABELS ci)
 cairn_system_test(faults_test faults_test.py LABELS quick)
 cairn_system_test(faults_ci_test faults_test.py LABELS ci
   ARGS small_files_do_not_need_one_of_four a_flipped_byte_that_nobody_reads_is_found_and_repaired

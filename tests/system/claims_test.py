@@ -16,7 +16,7 @@ from support.tree_tools import assert_consistent, cairn, cairn_json, fails, make
 @three_masters
 def a_claim_moves_with_its_database(cluster):
     start(cluster, 0)
-    first = Mount(cluster, "a", "host=one")
+    first = Mount(cluster, "a", "host=one,jobs=handles")
     a, b = f"{first.path}/db", cluster.mount("b", "host=two") + "/db"
     os.mkdir(a)
     assert cairn_json("claim", "get", b) == {"claim": None}
@@ -35,7 +35,7 @@ def a_claim_moves_with_its_database(cluster):
         with fails(errno.EROFS):
             change()
 
-    with open(f"{a}/mapped", "r+b") as file, mmap.mmap(file.fileno(), 0) as pages:
+    with fails(errno.EIO), open(f"{a}/mapped", "r+b") as file, mmap.mmap(file.fileno(), 0) as pages:
         assert cairn_json("claim", "take", b, "--force")["claim"]["this_mount"]
         pages[:4] = b"late"
         write(f"{b}/mapped", b"new!" + bytes(4092))

@@ -326,7 +326,8 @@ def mounts_are_stopped(cluster, how_long=(0.5, 3, 12)):
             pace.work(30)
         return blind
 
-    random_work(cluster, [DURABLE] * 2, 30, faults, fsyncs=True, allowed=(errno.EIO,))
+    # After a loss, the workers open their files again, like a file server.
+    random_work(cluster, [f"{DURABLE},jobs=handles"] * 2, 30, faults, fsyncs=True, allowed=(errno.EIO,))
 
 
 def a_mount_is_stopped_for_a_minute(cluster):

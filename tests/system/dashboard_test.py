@@ -1,6 +1,5 @@
 """`cairn dashboard`: its tokens, and the page by clicks in Chromium."""
 
-import fcntl
 import http.client
 import json
 import os
@@ -8,13 +7,14 @@ import re
 import signal
 import socket
 import ssl
+import subprocess
 import urllib.parse
 
 from local_cluster import PATIENCE, main, run, wait_for
 from support.browser import browser, dashboard
 from support.mirrors import pull_once, status_of
 from support.tree_tools import attempt, cairn
-from support.workloads import MARKUP, program
+from support.workloads import MARKUP, program, running
 
 VIEWS = ("overview", "servers", "activity", "data", "mounts")
 
@@ -177,20 +177,19 @@ def change_servers(page, cluster):
 
 def break_a_lock(page, cluster, mnt):
     other = cluster.mount("other")
-    with open(f"{mnt}/locked", "w") as held:
-        fcntl.flock(held, fcntl.LOCK_EX)
+    with running(["flock", f"{mnt}/locked", "sh", "-c", "echo; sleep 600"], stdout=subprocess.PIPE) as holder:
+        holder.stdout.readline()
         assert run(["flock", "-n", f"{other}/locked", "true"], check=False).returncode == 1
         page.click("mounts")
         page.shows(other)
         page.shows("/locked")
-        assert re.search(rf" {os.getpid()}  python\S*\s+/locked", cairn("lock", "list", "--master", cluster.masters()))
+        assert re.search(rf" {holder.pid}  flock\s+/locked", cairn("lock", "list", "--master", cluster.masters()))
         page.click("Break")
         page.shows("Break all locks of /locked?", "dialog")
-        page.shows(f"python3, pid {os.getpid()} on", "dialog")
+        page.shows(f"flock, pid {holder.pid} on", "dialog")
         page.click("Break locks")
         page.shows("know no locks")
         run(["flock", "-n", f"{other}/locked", "true"])
-        os.dup2(os.open(os.devnull, os.O_WRONLY), held.fileno())  # closing a file with a broken lock fails
 
 
 def see_findings_and_events(page, cluster, link):

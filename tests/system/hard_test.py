@@ -21,12 +21,12 @@ MAPS = OPENS + "; m = mmap.mmap(f, 4096); m[0]"
 
 
 class Programs(contextlib.ExitStack):
-    """Python programs that prepare, and then make their call when go() tells them to."""
+    """Python programs that prepare, and then make their call when go() tells them to. Each is its own job."""
 
     def prepare(self, path, call, preparation="pass"):
         text = f"import mmap, os, sys; path = sys.argv[1]; {preparation}; print(flush=True); input(); {call}"
         program = subprocess.Popen([sys.executable, "-c", text, path], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                   stderr=subprocess.STDOUT, text=True, cwd="/")
+                                   stderr=subprocess.STDOUT, text=True, cwd="/", process_group=0)
         self.callback(program.kill)
         assert program.stdout.readline() == "\n"
         return program

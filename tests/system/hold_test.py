@@ -60,11 +60,11 @@ def a_pod_that_comes_too_late_reports_the_losses(cluster):
         assert servers.wait(PATIENCE) == 0
         os.stat(f"{other}/unsynced")  # ends the session
         _, mount = node.pod()
-        assert [error_of(os.fsync, fd) for fd in (unsynced, unsynced, synced)] == [errno.EIO, 0, 0]
+        assert [error_of(os.fsync, fd) for fd in (unsynced, unsynced, synced)] == [errno.EIO] * 3, "this job is fenced"
         assert [f"inode={inode} " in line for line in wait_for("the report", lambda: mount.events("client.writes_lost"))] == [True]
         assert (os.pread(synced, 10, 0), os.pread(unsynced, 10, 0)) == (b"safe", b"")
         for fd in (synced, unsynced):
-            os.close(fd)
+            assert error_of(os.close, fd) == errno.EIO
         cluster.umount(node.path)
 
 

@@ -235,18 +235,13 @@ def the_original_of_a_lost_copy_stays(cluster):
     os.stat(f"{other}/copy")  # ends the session
     cluster.signal_masters(signal.SIGSTOP)
     os.kill(pid, signal.SIGCONT)
-
-    def lock_and_unlock():
-        os.mknod(f"{mnt}/lock")
-        os.unlink(f"{mnt}/lock")
-
-    with concurrent.futures.ThreadPoolExecutor(3) as threads:
-        calls = [threads.submit(os.unlink, f"{mnt}/removed"), threads.submit(os.rename, f"{mnt}/renamed", f"{mnt}/done"), threads.submit(lock_and_unlock)]
+    with concurrent.futures.ThreadPoolExecutor(2) as threads:
+        calls = [threads.submit(os.unlink, f"{mnt}/removed"), threads.submit(os.rename, f"{mnt}/renamed", f"{mnt}/done")]
         wait_for("the calls to arrive", lambda: cluster.metrics(mnt)["cairn_fuse_requests_waiting"] >= len(calls))
         cluster.signal_masters(signal.SIGCONT)
     writer.communicate()
-    assert [call.exception() and call.exception().errno for call in calls] == [errno.EIO, errno.EIO, None]
-    assert sorted(os.listdir(mnt)) == ["copy", "removed", "renamed"]
+    assert [call.exception() and call.exception().errno for call in calls] == [errno.EIO, errno.EIO]
+    assert sorted(name for name in os.listdir(mnt) if not name.startswith(".recovered-")) == ["copy", "removed", "renamed"]
 
 
 def mv_keeps_its_source_if_copies_are_lost(cluster):
@@ -288,11 +283,11 @@ def a_command_leaves_a_loss_to_the_next_fsync(cluster):
         finally:
             os.kill(pid, signal.SIGCONT)
         os.statvfs(mnt)  # waits for the next session
-        return not os.listdir(directory) and directory
+        return "lost" not in os.listdir(directory) and directory
 
     directory = wait_for("a lost name", lose_a_name)
     run([CAIRN, "goal", "get", directory])
-    assert "Input/output error" in run(["sync", directory], check=False).stdout
+    assert "Input/output error" in run(["setsid", "--wait", "sync", directory], check=False).stdout
 
 
 if __name__ == "__main__":

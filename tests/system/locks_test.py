@@ -103,7 +103,8 @@ def player():
 
 class Player:
     def __init__(self):
-        self.process = subprocess.Popen([sys.executable, __file__, "--player"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen([sys.executable, __file__, "--player"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                                        process_group=0)
         self.pid = self.process.pid
 
     def tell(self, *words):
@@ -419,12 +420,8 @@ def breaking_tells_the_holder(cluster):
         broken = json.loads(run([CAIRN, "lock", "break", path, "--json"]).stdout)["broken"]
         assert len(broken) == 1 and broken[0]["pid"] == one.pid, broken
         assert two.answer() == "ok"
-        assert [one.ask("set", "f", "r", 123, 1) for _ in range(2)] == ["EIO"] * 2, "SQLite repeats this call, and must not go on"
-        assert one.ask("write", "f", "late") == "EIO", "the loss is reported"
-        assert one.ask("set", "f", "r", 0, 1) == "EAGAIN", "once"
-        assert one.ask("write", "f", "late") == "EIO", "it has no lock"
         assert one.ask("set", "f", "u", 0, 0) == "ok"
-        assert one.ask("write", "f", "x") == "ok"
+        assert [one.ask("set", "f", "r", 0, 1), one.ask("write", "f", "late")] == ["EIO"] * 2, "the job is fenced"
         assert run([CAIRN, "lock", "list", os.path.join(pair.mounts[0], "missing")], check=False).returncode == 1
 
 
@@ -515,9 +512,9 @@ def sqlite_in_wal_mode_admits_one_mount_at_a_time(cluster):
 def sqlite_without_its_lock_undoes_no_commit(cluster):
     cluster.up()
     mnt = cluster.mount()
-    loser, other = players(2)
+    other, *losers = players(4)
     try:
-        for mode, locked, ending in (("delete", "db", "rollback"), ("delete", "db", "commit"), ("wal", "db-shm", "commit")):
+        for loser, (mode, locked, ending) in zip(losers, (("delete", "db", "rollback"), ("delete", "db", "commit"), ("wal", "db-shm", "commit"))):
             directory = tempfile.mkdtemp(dir=mnt)
             path = f"{directory}/db"
             rows = "with recursive r(n) as (select 1 union select n + 1 from r limit 60) insert into t select 0, zeroblob(3000) from r"
@@ -530,11 +527,10 @@ def sqlite_without_its_lock_undoes_no_commit(cluster):
             assert loser.ask("sql", path, ending) != "ok" or ending == "rollback"
             with contextlib.closing(sqlite3.connect(path)) as db:
                 assert db.execute("select n, count(*) from t group by n").fetchall() == [(3, 120)], (mode, ending)
-            if mode != "wal":
-                assert loser.ask("sql", path, rows) == "ok", "the next transaction takes new locks"
+            assert loser.ask("sql", path, rows) != "ok", "it must be restarted"
     finally:
-        loser.end()
-        other.end()
+        for one in (other, *losers):
+            one.end()
 
 
 # ---- failures of masters

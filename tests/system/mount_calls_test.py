@@ -248,7 +248,8 @@ def the_term_signal_waits_only_once_for_the_masters(cluster):
         os.kill(watchdog, signal.SIGTERM)
         wait_ended("the mount", watchdog)
     cluster.start_masters()
-    assert 0 < cluster.log_text().count("client.pages_not_written") < pages / 2
+    waited = [line for line in cluster.log_text().splitlines() if "client.pages_not_written" in line and '"fenced"' not in line]
+    assert 0 < len(waited) < pages / 2
     assert "mount.not_flushed" in cluster.log_text()
 
 

@@ -198,7 +198,7 @@ class Outages:
 
     def check_the_data(self):
         def files(top):
-            return {path.relative_to(top): path.read_bytes() for path in Path(top).glob("*/*")}
+            return {path.relative_to(top): path.read_bytes() for path in Path(top).glob("*/**/*") if path.is_file()}
 
         def compare():
             assert files(self.mirror) == files(f"{self.cluster.desk.path}/jobs"), "the mirror differs"

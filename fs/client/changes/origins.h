@@ -39,6 +39,9 @@ class Origins {
   // For written data: the user and program that have last opened the file for writing.
   Origin of_writer(InodeId file) const;
 
+  // Only the directory and the name, also while the cluster has no list. They are empty if the kernel has no name.
+  Origin place_of(InodeId inode) const { return with_name({}, inode); }
+
   // The request opens the file for writing. It has created the file if it has a `directory` and a `name`.
   void opened(Inode& file, RequestId request, InodeId directory = {}, const std::string& name = {}) const;
   // This mount has given the inode a name. The kernel may forget that name before the data is committed.

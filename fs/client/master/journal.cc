@@ -1,6 +1,7 @@
 #include "fs/client/master/journal.h"
 
 #include <algorithm>
+#include <ranges>
 #include <string>
 
 #include "common/base/error_from_text.h"
@@ -69,7 +70,8 @@ Task<void> Journal::stop() {
 void Journal::keep(Entry& entry) {
   StateMemory& memory = master_.memory();
   if (!memory.enabled()) return;
-  KeptJournalEntry kept{.serial = memory.next_serial(), .at = entry.entry.at};
+  const uint64_t serial = memory.next_serial() << KeptJournalEntry::kGroupBits;
+  KeptJournalEntry kept{.serial = KeptJournalEntry::kHasGroup | serial | group_of(entry.job), .at = entry.entry.at};
   CHECK(entry.touched.size() <= std::size(kept.touched));
   std::ranges::transform(entry.touched, kept.touched, &InodeId::value);
   memory.put(entry.record, kept, encode(entry.entry.op));
@@ -82,7 +84,7 @@ void Journal::keep_numbers() {
   master_.memory().put(numbers_record_, KeptInodeNumbers{.ranges = numbers_.ranges().size()}, tail);
 }
 
-void Journal::restore() {
+void Journal::restore(Jobs& jobs) {
   for (auto& [record, kept, tail, data] : master_.memory().take<KeptInodeNumbers>()) {
     while (!tail.empty()) {
       const auto range = take_from_record<InodeNumbers::Range>(tail);
@@ -97,6 +99,8 @@ void Journal::restore() {
     Entry entry{.entry = {.at = kept.at, .op = decode<MetaOp>(tail).value_or(ReleaseOrphansOp{})},
                 .record = std::move(record),
                 .inherited = true};
+    if ((kept.serial & KeptJournalEntry::kHasGroup) != 0)
+      entry.job = jobs.of_group(kept.serial % (1U << KeptJournalEntry::kGroupBits));
     for (uint64_t inode : kept.touched) {
       if (inode != 0) entry.touched.emplace_back(inode);
     }
@@ -173,9 +177,10 @@ uint64_t Journal::append(Entry entry) {
   return place;
 }
 
-uint64_t Journal::add(MetaOp op, FileTime at, const std::vector<InodeId>& touched, RequestId request) {
+uint64_t Journal::add(MetaOp op, FileTime at, const std::vector<InodeId>& touched, RequestId request, JobId job) {
   Origin origin = master_.origin_of(op, request);
-  return append({.entry = {.at = at, .op = std::move(op), .origin = std::move(origin)}, .touched = touched});
+  return append(
+      {.entry = {.at = at, .op = std::move(op), .origin = std::move(origin)}, .touched = touched, .job = job});
 }
 
 Task<Result<MutationReply>> Journal::commit(CommitOp op, bool urgent, Deadline deadline) {
@@ -320,7 +325,18 @@ void Journal::answered(size_t count, const Result<MutationReply>& reply) {
   news_.notify_all();
 }
 
+// The loss of a commit is left to its writer.
+void Journal::tell_lost(std::span<const Entry> entries) {
+  std::vector<Lost> lost;
+  for (const Entry& entry : entries) {
+    if (!std::holds_alternative<CommitOp>(entry.entry.op) && !entry.touched.empty())
+      lost.push_back({.op = &entry.entry.op, .inode = entry.touched.front(), .job = entry.job});
+  }
+  if (lost_) lost_(lost);
+}
+
 void Journal::refuse(std::span<Entry> entries, const Error& error) {
+  tell_lost(entries);
   std::vector<const Entry*> untrue;  // changes that were already answered
   for (Entry& entry : entries) {
     if (entry.outcome) {
@@ -355,9 +371,11 @@ void Journal::lost() {
   numbers_ = {};
   keep_numbers();
   unanswered_ = {};
+  std::vector<Entry> entries(std::from_range, std::exchange(entries_, {}) | std::views::as_rvalue);
+  tell_lost(entries);
   std::string names;
   size_t count = 0;
-  for (Entry& entry : entries_) {
+  for (Entry& entry : entries) {
     for (InodeId id : entry.touched) {
       Inode* inode = inodes_.find(id);
       if (!inode) continue;
@@ -373,10 +391,9 @@ void Journal::lost() {
       if (++count <= kNamesLogged) names += (names.empty() ? "" : ", ") + std::string(name.name);
     }
   }
-  if (!entries_.empty())
-    log_warning("client.changes_lost", "changes={} names={} and_more={}", entries_.size(), quoted(names),
+  if (!entries.empty())
+    log_warning("client.changes_lost", "changes={} names={} and_more={}", entries.size(), quoted(names),
                 count - std::min(count, kNamesLogged));
-  entries_.clear();
   bytes_ = 0;
   news_.notify_all();
   ask_for_numbers();

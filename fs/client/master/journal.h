@@ -23,6 +23,7 @@
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 #include "fs/client/inodes.h"
+#include "fs/client/jobs.h"
 #include "fs/client/master/master_link.h"
 
 namespace cairn {
@@ -46,8 +47,16 @@ class Journal final : public OwnChanges {
   // administrator's repair.
   using Refused = std::function<void(const MetaOp&, const std::vector<InodeId>& touched)>;
   void on_refused(Refused refused) { refused_ = std::move(refused); }
+  // Called for answered changes that the masters have refused, or that have ended with the session. The oldest is
+  // first.
+  struct Lost {
+    const MetaOp* op = nullptr;
+    InodeId inode;  // that it has created, named or changed
+    JobId job = kNoJob;
+  };
+  void on_lost(std::function<void(std::span<const Lost>)> callback) { lost_ = std::move(callback); }
   // Takes over the changes and the inode numbers of the previous process. Add none until these are reported.
-  void restore();
+  void restore(Jobs& jobs);
   void add_numbers(InodeId first, uint32_t count);
   // Call when the session is open. Begins to send, and requests inode numbers. Further calls do nothing.
   void start();
@@ -60,8 +69,9 @@ class Journal final : public OwnChanges {
   // Waits while one of the limits above is reached. kIo at the deadline.
   Task<Result<void>> wait_for_room(Deadline deadline);
 
-  // Adds a change of the inodes `touched`, whose cached attributes must already include it. Returns its position.
-  uint64_t add(MetaOp op, FileTime at, const std::vector<InodeId>& touched, RequestId request = 0);
+  // Adds a change of the inodes `touched`, whose cached attributes must already include it. The first one is its
+  // object. Returns its position.
+  uint64_t add(MetaOp op, FileTime at, const std::vector<InodeId>& touched, RequestId request = 0, JobId job = kNoJob);
   // Adds a commit of written data, and waits for its result. The reply has the file's attributes as this mount then
   // knows them. `urgent`: a program or another mount waits for it. kIo at the deadline: the commit may still be
   // applied.
@@ -88,6 +98,7 @@ class Journal final : public OwnChanges {
   struct Entry {
     JournalEntry entry;
     std::vector<InodeId> touched;
+    JobId job = kNoJob;
     size_t bytes = 0;
     TimePoint added{};
     std::shared_ptr<Outcome> outcome;  // shared with commit(); null for other changes
@@ -105,6 +116,7 @@ class Journal final : public OwnChanges {
   JournalOp next_message() const;
   void answered(size_t count, const Result<MutationReply>& reply);
   void refuse(std::span<Entry> entries, const Error& error);
+  void tell_lost(std::span<const Entry> entries);
   void ask_for_numbers();
   Task<void> get_numbers();
 
@@ -112,6 +124,7 @@ class Journal final : public OwnChanges {
   MasterLink& master_;
   Inodes& inodes_;
   Refused refused_;
+  std::function<void(std::span<const Lost>)> lost_;
   bool kept_by_masters_ = false;  // the masters' record of the session says that it has a journal
   std::deque<Entry> entries_;     // those after `acknowledged_`, the oldest first
   size_t bytes_ = 0;              // in all entries

@@ -160,7 +160,6 @@ Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
       term_ = reply->term;
       hear_who(reply->takes_journals, reply->acts_as);
       has_cold_data_ = reply->has_cold_data;
-      sessions_lapse_ = reply->lapses;
       hear_of_rates(reply->has_rate_limits);
       first_rules_ = reply->rules;
       session_time_ = std::chrono::milliseconds(reply->duration_ms);
@@ -217,7 +216,7 @@ Task<void> MasterLink::wait_while_cut_off(Deadline deadline) {
     (void)co_await patience_.wait(valid_, deadline);
 }
 
-Task<Result<MutationReply>> MasterLink::mutate(MetaOp op, RequestId request, SessionId only_in) {
+Task<Result<MutationReply>> MasterLink::mutate(MetaOp op, RequestId request, Author by) {
   const Deadline deadline = request_deadline(request);
   for (QuotaRetry retry;;) {
     // If this machine was asleep, the masters may have ended the session. Find out before sending the change: if an
@@ -225,7 +224,7 @@ Task<Result<MutationReply>> MasterLink::mutate(MetaOp op, RequestId request, Ses
     // valid, the attempt returns the reason.
     (void)co_await wait_valid(deadline);
     const SessionId session = session_;
-    Result<MutationReply> reply = co_await mutate_until(op, deadline, {.request = request, .only_in = only_in});
+    Result<MutationReply> reply = co_await mutate_until(op, deadline, {.request = request, .by = by});
     if (reply.failed_with(ErrorCode::kSessionEnded) && session != session_) continue;
     const std::optional<Duration> pause = reply ? std::nullopt : retry.pause_after(reply.error());
     if (!pause || patience_.is_over(deadline, *pause)) co_return reply;
@@ -292,6 +291,7 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, Deadline deadlin
   if (tag.sequence != 0 && session_ != before) co_return session_ended(ErrorCode::kIo);
   if (tag.only_in && session_ != tag.only_in) co_return session_ended(ErrorCode::kIo);
   if (is_abandoned(tag.request)) co_return Error(ErrorCode::kInterrupted);
+  if (const Result<void> free = check_fence_ ? check_fence_(tag.by) : Result<void>(); !free) co_return free.error();
   MutateRequest request{.session = session_, .now = now(), .op = std::move(op), .origin = std::move(origin)};
   SentChange sent;
   number(request, tag, sent);
@@ -453,7 +453,6 @@ Task<void> MasterLink::renew_once() {
     clock_.answered(asked, world_.clock().now(), reply->now);
     hear_who(reply->takes_journals, reply->acts_as);
     has_cold_data_ = reply->has_cold_data;
-    sessions_lapse_ = reply->lapses;
     hear_of_rates(reply->has_rate_limits);
     if (const auto activity = activity_.lock(); activity && reply->watched) activity->watched();
     // A new leader must learn what this mount holds before anyone may change it. If yet another one takes over before

@@ -23,6 +23,7 @@
 #include "common/namespace/actor.h"
 #include "common/proto/methods.h"
 #include "common/runtime/sync.h"
+#include "fs/client/author.h"
 #include "fs/client/data/chunk_master.h"
 #include "fs/client/file_system.h"
 #include "fs/client/master/leader_finder.h"
@@ -73,6 +74,7 @@ struct ChangeTag {
   uint32_t journal_entries = 0;
   uint64_t sequence = 0;  // not 0: it is sent under this number, that of one of MasterLink::unanswered()
   SessionId only_in;      // not 0: it fails with kIo in any other session
+  Author by = {};         // it is not sent if its author is fenced
 };
 
 class MasterLink final : public ChunkMaster {
@@ -84,6 +86,7 @@ class MasterLink final : public ChunkMaster {
   // `source` is asked when a change begins, while its request is still unanswered.
   void set_origins(std::function<Origin(const MetaOp&, RequestId)> source) { origins_ = std::move(source); }
   Origin origin_of(const MetaOp& op, RequestId request) const { return origins_ ? origins_(op, request) : Origin(); }
+  void set_fences(std::function<Result<void>(Author)> check) { check_fence_ = std::move(check); }
   // Whether this mount may send a journal: the masters accept it, and the mount wants it.
   bool takes_journals() const { return keeps_journal() && takes_journals_; }
   bool has_local_names() const { return options_.names_local; }
@@ -92,8 +95,6 @@ class MasterLink final : public ChunkMaster {
   bool knows_actor() const { return takes_journals_; }
   // Whether any chunk of the cluster has a cold goal or is coded, as of the last renewal.
   bool has_cold_data() const { return has_cold_data_; }
-  // Whether a silent session keeps its locks until something needs them, as of the last renewal.
-  bool sessions_lapse() const { return sessions_lapse_; }
   // How the masters map this mount's users; null: they do not.
   const Actor* actor() const { return actor_ ? &*actor_ : nullptr; }
 
@@ -148,8 +149,8 @@ class MasterLink final : public ChunkMaster {
 
   // Makes a change that means the same in any session: if the session has ended, it is made in the next one. An answer
   // that arrives after the session was replaced contains no lease. Repeats it if a quota may allow it soon
-  // (QuotaRetry). `only_in`: see ChangeTag.
-  Task<Result<MutationReply>> mutate(MetaOp op, RequestId request = 0, SessionId only_in = {});
+  // (QuotaRetry). `by`: see ChangeTag.
+  Task<Result<MutationReply>> mutate(MetaOp op, RequestId request = 0, Author by = {});
   // Makes a change in the current session. kSessionEnded: the session has ended, and the change was not made. After
   // other errors, see outcome_unknown().
   Task<Result<MutationReply>> mutate_until(MetaOp op, Deadline deadline, ChangeTag tag = {});
@@ -272,7 +273,6 @@ class MasterLink final : public ChunkMaster {
   OwnChanges* own_changes_ = nullptr;
   bool takes_journals_ = false;
   bool has_cold_data_ = false;
-  bool sessions_lapse_ = false;
   bool has_rate_limits_ = false;
   std::optional<Actor> actor_;
   TreeRules first_rules_;
@@ -299,6 +299,7 @@ class MasterLink final : public ChunkMaster {
   std::function<bool()> writes_back_;
   std::function<TimePoint(InodeId)> oldest_read_;
   std::function<Origin(const MetaOp&, RequestId)> origins_;
+  std::function<Result<void>(Author)> check_fence_;
   std::function<std::vector<SnapshotRead>()> snapshot_reads_;
   std::function<Task<bool>()> before_resuming_;
   std::function<void()> time_withheld_;

@@ -28,13 +28,12 @@ Task<Result<uint64_t>> without_offset(Task<Result<void>> change) {
 }  // namespace
 
 Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeChange change, uint64_t offset,
-                                uint64_t length, bool keep_size, StillWanted wanted) {
+                                uint64_t length, bool keep_size, StillWanted wanted, RequestId request) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   if (offset > kMaxFileSizeBytes || length > kMaxFileSizeBytes - offset) co_return Error(ErrorCode::kFileTooBig);
-  const auto call =
-      change == FileSystem::RangeChange::kAllocate ? FileLosses::Call::kAllocate : FileLosses::Call::kOverwrite;
-  Result<void> unseen = client.handles.check(id, call);
+  const Author by = client.handles.author(request, id);
+  Result<void> unseen = client.handles.check(by);  // programs ignore this error, so it does not count as reported
   if (!unseen) co_return unseen;
   Inode& inode = handle->inode;
   Using use(inode);
@@ -46,7 +45,7 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
   if (!space) co_return space.error();
   const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
   if (!admitted) co_return admitted.error();
-  const StillWanted allowed = [&] { return client.handles.may_change(id, call, wanted, unseen); };
+  const StillWanted allowed = [&] { return client.handles.may_change(by, wanted, unseen); };
   uint64_t remaining = length;
   auto end = [&](uint64_t size) {
     return keep_size ? size_with_reservation(size, offset + remaining) : offset + remaining;

@@ -20,6 +20,7 @@ struct Range {  // in the source or the target
   Inode& inode;
   uint64_t offset = 0;
   StillWanted wanted;  // of the target
+  Author by = {};      // likewise
 };
 
 Task<Result<uint64_t>> copy_bytes(Client& client, const Range& from, const Range& to, uint64_t length) {
@@ -32,8 +33,7 @@ Task<Result<uint64_t>> copy_bytes(Client& client, const Range& from, const Range
     Buffer piece = flatten(*data);
     if (piece.empty()) break;  // the source has become shorter
     uint64_t bytes = piece.size();
-    client.handles.write_may_continue(to.handle, true);  // after an error, programs fall back to write(2)
-    Result<void> written = co_await write(client, to.handle, to.offset + done, std::move(piece), to.wanted, 0);
+    Result<void> written = co_await write_for_copy(client, to.by, to.offset + done, std::move(piece), to.wanted);
     if (!written) co_return written.error();
     done += bytes;
   }
@@ -49,7 +49,7 @@ Task<Result<void>> seal_source(Client& client, const Range& from) {
   if (!sealed) co_return sealed;
   // If data was lost, and this handle has not returned the error yet, do not copy the rest. The next fsync returns it.
   const Handles::Handle* handle = client.handles.find(from.handle);
-  co_return handle != nullptr ? handle->losses.write_error() : Result<void>();
+  co_return handle != nullptr && handle->error ? *handle->error : Result<void>();
 }
 
 // The master makes the target refer to the source's chunks.
@@ -63,14 +63,14 @@ Task<Result<void>> try_clone(Client& client, const Range& from, const Range& to,
   if (!ready) co_return ready;
   // A commit of a chunk from before the clone must not reach the master after it.
   Semaphore::Permit no_commits = co_await target.pause_commits();
-  if (!client.handles.may_change(to.handle, FileLosses::Call::kOverwrite, to.wanted, ready)) co_return ready;
-  const SessionId only_in = client.locks.session_of(to.inode.id(), to.handle);
+  if (to.wanted && !to.wanted()) co_return Error(ErrorCode::kInterrupted);
+  if (ready = client.handles.check(to.by); !ready) co_return ready;
   CloneRangeOp op{.source = from.inode.id(),
                   .source_offset = from.offset,
                   .target = to.inode.id(),
                   .target_offset = to.offset,
                   .length = length};
-  Result<MutationReply> reply = co_await change_inode(client, op, to.inode.id(), 0, only_in);
+  Result<MutationReply> reply = co_await change_inode(client, op, to.inode.id(), 0, to.by);
   if (!reply && outcome_unknown(reply.code())) target.size_in_doubt();
   if (!reply) co_return reply.error();
   uint64_t first = chunk_index(to.offset);
@@ -95,15 +95,16 @@ Task<Result<void>> clone(Client& client, const Range& from, const Range& to, uin
 }  // namespace
 
 Task<Result<uint64_t>> copy_range(Client& client, HandleId from, uint64_t from_offset, HandleId to, uint64_t to_offset,
-                                  uint64_t length, StillWanted wanted) {
+                                  uint64_t length, StillWanted wanted, RequestId request) {
   Handles::Handle *source = client.handles.find(from), *target = client.handles.find(to);
   if (!source || !target || !target->flags.write) co_return Error(ErrorCode::kBadHandle);
   if (to_offset > kMaxFileSizeBytes || length > kMaxFileSizeBytes - to_offset)
     co_return Error(ErrorCode::kNotSupported);  // the caller then writes, and learns at which byte the limit is
-  Result<void> unseen = client.handles.check(to, FileLosses::Call::kOverwrite);
+  const Author by = client.handles.author(request, to);
+  Result<void> unseen = client.handles.check(by);  // programs fall back to write(2), so it does not count as reported
   if (!unseen) co_return unseen.error();
   Range read{.handle = from, .inode = source->inode, .offset = from_offset, .wanted = {}};
-  Range written{.handle = to, .inode = target->inode, .offset = to_offset, .wanted = std::move(wanted)};
+  Range written{.handle = to, .inode = target->inode, .offset = to_offset, .wanted = std::move(wanted), .by = by};
   Using use_source(read.inode), use_target(written.inode);
 
   Result<AttributesView> source_now = co_await get_attributes(client, read.inode.id());

@@ -87,7 +87,7 @@ Task<Result<std::string>> change_for_user(Client& client, InodeId directory, Use
   if (std::optional<KeptEffect> earlier = client.effects.take_earlier(request)) {
     reply = co_await earlier_reply(client, *earlier);
   } else if (names.empty()) {
-    reply = co_await client.master.mutate(std::move(*op), request);
+    reply = co_await client.master.mutate(std::move(*op), request, client.handles.author(request));
     if (reply) client.effects.changed(request, *reply);
   } else {
     reply = co_await change_names(client, std::move(*op), names, request);

@@ -30,7 +30,6 @@ Task<void> inherit_synced(Client& client, InodeId parent, Attributes made) {
 
 Task<Result<Entry>> make(Client& client, CreateOp op, Caller caller) {
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly);
-  if (const Result<void> intact = client.lost_files.report(caller.pid); !intact) co_return intact.error();
   bool open = op.open;
   bool directory = op.type == FileType::kDirectory;
   InodeId parent = op.parent;
@@ -43,10 +42,10 @@ Task<Result<Entry>> make(Client& client, CreateOp op, Caller caller) {
   bool leased = open ? client.leases.granted_exclusive(made, reply->lease, !reply->locked_elsewhere)
                      : client.leases.granted(made, reply->lease);
   if (directory && leased) client.names.made_directory(reply->attributes);
-  if (!directory) client.inodes.get(made).creator = caller.pid;
   if (open) {
     Inode& file = client.inodes.open_file(reply->attributes);
     (void)client.files.writer(file);
+    file.file->creator = client.jobs.of_request(caller.request);
     client.origins.opened(file, caller.request, parent, name);
   }
   if (!client.inodes.get(parent).attributes.no_xattrs) co_await inherit_synced(client, parent, reply->attributes);

@@ -243,7 +243,7 @@ bool may_extend_locally(Client& client, const SetAttributesOp& op) {
   return only_size && LocalChange(client).may(describe(op));
 }
 
-std::optional<LocalResult> change_locally(Client& client, MetaOp& op, RequestId request) {
+std::optional<LocalResult> change_locally(Client& client, MetaOp& op, RequestId request, JobId job) {
   if (!client.journal.usable()) return std::nullopt;
   LocalChange local(client);
   const Description what = describe(op);
@@ -267,7 +267,7 @@ std::optional<LocalResult> change_locally(Client& client, MetaOp& op, RequestId 
     client.inodes.changed_locally(*attributes);
     touched.push_back(attributes->inode);
   }
-  if (changed) local.done.place = client.journal.add(std::move(op), local.now(), touched, request);
+  if (changed) local.done.place = client.journal.add(std::move(op), local.now(), touched, request, job);
   reply.lease = {.duration_ms = 1, .term = client.master.term(), .exclusive = true};
   reply.locked_elsewhere = reply.leased_elsewhere = false;
   return std::move(local.done);

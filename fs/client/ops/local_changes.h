@@ -17,7 +17,7 @@ struct LocalResult {
 };
 
 // Makes the change, and adds to `op` what it needs in a journal. No value: the masters must be asked.
-std::optional<LocalResult> change_locally(Client& client, MetaOp& op, RequestId request);
+std::optional<LocalResult> change_locally(Client& client, MetaOp& op, RequestId request, JobId job);
 // Whether the operation only sets the size of a file that this mount may write without asking the masters.
 bool may_extend_locally(Client& client, const SetAttributesOp& op);
 

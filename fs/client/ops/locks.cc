@@ -1,21 +1,20 @@
 #include "common/base/log.h"
 #include "fs/client/client.h"
-#include "fs/client/sqlite_rules.h"
 
 namespace cairn::ops {
 
-Task<Result<void>> set_lock(Client& client, HandleId id, FileLock lock, std::shared_ptr<LockWait> wait) {
+Task<Result<void>> set_lock(Client& client, HandleId id, FileLock lock, std::shared_ptr<LockWait> wait,
+                            RequestId request) {
+  const bool unlocks = lock.mode == LockMode::kUnlock;
+  const Author by = unlocks ? Author() : client.handles.author(request, id);
   for (;;) {
     Handles::Handle* handle = client.handles.find(id);
     if (!handle) co_return Error(ErrorCode::kBadHandle);
-    if (wait && wait->given_up()) co_return Error(ErrorCode::kInterrupted);  // the next call must report a loss
-    const auto call = is_sqlite_transaction(lock) ? FileLosses::Call::kSqliteLock : FileLosses::Call::kLock;
-    const bool unlocks = lock.mode == LockMode::kUnlock;
-    const Result<void> unseen = unlocks ? Result<void>() : client.handles.report(id, call);
-    if (!unseen) co_return unseen;
+    if (wait && wait->given_up()) co_return Error(ErrorCode::kInterrupted);
+    if (const Result<void> free = client.handles.check_fence(by); !free) co_return free;
+    client.handles.will_lock(by);
     Result<void> set = co_await client.locks.set(handle->inode.id(), id, lock, wait);
-    if (set) client.handles.lock_set(id, unlocks);
-    // If the program has lost no locks with the session, it gets the lock in the new one.
+    // If the job has lost nothing with the session, it gets the lock in the new one.
     if (!set.failed_with(ErrorCode::kSessionEnded)) co_return set;
   }
 }

@@ -68,7 +68,7 @@ void take_name(Client& client, const NameChange& change, const MutationReply& re
 }
 
 // Makes the change without asking the masters. No value: they must be asked.
-Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& op, RequestId request) {
+Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& op, RequestId request, Author by) {
   Deadline deadline = client.for_writers.deadline(request);
   if (!client.journal.usable()) co_return std::nullopt;
   Result<void> room = co_await client.journal.wait_for_room(deadline);
@@ -78,8 +78,9 @@ Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& o
     charge = co_await client.charges.prepare_local_change(op, deadline);
   if (!charge) co_return charge.error();
   if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
+  if (const Result<void> free = client.handles.check_fence(by); !free) co_return free.error();
   const bool creates = std::holds_alternative<CreateOp>(op);
-  std::optional<LocalResult> done = *charge ? change_locally(client, op, request) : std::nullopt;
+  std::optional<LocalResult> done = *charge ? change_locally(client, op, request, by.job) : std::nullopt;
   if (!done) co_return std::nullopt;
   client.effects.changed(request, done->reply);
   client.escrow.take(**charge);
@@ -142,16 +143,6 @@ bool needs_size_for_owner(Client& client, const MetaOp& op) {
   return (set->uid && set->uid != file->attributes.uid) || (set->gid && set->gid != file->attributes.gid);
 }
 
-// A removal that began in `session` must not go on if earlier changes were lost with it. They may include the copy that
-// was to replace the file, as with `mv` and `gzip`.
-Task<Result<void>> check_earlier_changes(Client& client, SessionId session) {
-  const Deadline deadline = client.master.request_deadline();
-  Result<void> waited = co_await client.master.wait_valid(deadline);
-  if (waited) waited = co_await client.journal.wait_told({}, deadline);
-  if (follows_loss(client, {.session = session})) co_return session_ended(ErrorCode::kIo);
-  co_return waited;
-}
-
 // An inode that no longer exists gets attributes without links.
 Task<Result<Attributes>> attributes_now(Client& client, InodeId inode, FileType type, bool opens) {
   if (!inode) co_return Attributes{};
@@ -195,11 +186,11 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
     Result<MutationReply> reply = co_await earlier_reply(client, *earlier, describe(op).opens);
     co_return reply;
   }
-  const SessionId session = client.master.session();
-  std::optional<Result<MutationReply>> local = co_await try_locally(client, op, request);
+  const Author by = client.handles.author(request);
+  std::optional<Result<MutationReply>> local = co_await try_locally(client, op, request, by);
   bool taken = false;
   if (!local) taken = co_await take_files(client, names, inode);
-  if (taken) local = co_await try_locally(client, op, request);
+  if (taken) local = co_await try_locally(client, op, request, by);
   if (local && *local && (*local)->attributes.nlink > 0) {
     for (const NameChange& change : names) {
       if (change.there) client.names.placed(change.directory, change.name, (*local)->attributes);
@@ -210,10 +201,9 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
   const InodeId seen = removes ? client.names.last_seen(names.back().directory, names.back().name) : InodeId();
   Result<void> reported;
   if (client.escrow.any_limits() || !client.master.knows_actor()) reported = co_await report_sizes(client, op, inode);
-  if (reported && removes && request != 0) reported = co_await check_earlier_changes(client, session);
   if (!reported) co_return reported.error();
   Changing changing(client, names, inode);
-  Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request);
+  Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request, by);
   if (reply) client.effects.changed(request, *reply);
   for (const Inode* touched : changing.inodes()) {
     if (touched->attributes.type != FileType::kDirectory) client.escrow.forget_terms(touched->id());
@@ -249,20 +239,19 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
   co_return reply;
 }
 
-Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inode, RequestId request,
-                                         SessionId only_in) {
+Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inode, RequestId request, Author by) {
   if (std::optional<KeptEffect> earlier = client.effects.take_earlier(request)) {
     Result<MutationReply> reply = co_await earlier_reply(client, *earlier);
     co_return reply;
   }
-  std::optional<Result<MutationReply>> local = co_await try_locally(client, op, request);
+  std::optional<Result<MutationReply>> local = co_await try_locally(client, op, request, by);
   if (local) co_return std::move(*local);
   if (needs_size_for_owner(client, op)) {
     const Result<void> reported = co_await client.charges.report_size(inode);
     if (!reported) co_return reported.error();
   }
   Changing changing(client, {}, inode);
-  Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request, only_in);
+  Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request, by);
   if (reply) {
     client.effects.changed(request, *reply);
     client.inodes.changed_there(reply->attributes);

@@ -16,12 +16,6 @@ struct NameChange {
   InodeId inode;       // that it then refers to; 0: the one in the reply
 };
 
-// Whether changes were lost since the remover's system call began. They may include the copy that was to replace the
-// file, as with `mv` and `gzip`.
-inline bool follows_loss(const Client& client, const Remover& by) {
-  return by.session && by.session != client.master.session() && client.lost_files.any_recent() &&
-         !client.inodes.with_losses().empty();
-}
 // The inode that has this name; 0: none. Asks the masters if the name is not cached.
 Task<Result<InodeId>> inode_named(Client& client, InodeId directory, std::string name);
 // Makes a change of names. `inode`: another inode that it affects, if known. Until the reply arrives, the cache does
@@ -29,9 +23,7 @@ Task<Result<InodeId>> inode_named(Client& client, InodeId directory, std::string
 Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<NameChange> names, RequestId request,
                                          InodeId inode = {});
 // Makes a change of one inode's attributes. To update an open file, the caller must pass the reply to View::learn().
-// `only_in`: see ChangeTag.
-Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inode, RequestId request,
-                                         SessionId only_in = {});
+Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inode, RequestId request, Author by);
 // Rebuilds the reply to a change that a previous process has made, with the current attributes and without leases.
 // `opens`: it has created an open file.
 Task<Result<MutationReply>> earlier_reply(Client& client, KeptEffect effect, bool opens = false);

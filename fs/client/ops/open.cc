@@ -75,6 +75,9 @@ Task<Result<void>> open_under_session(Client& client, Inode& inode, OpenFlagsFs 
 Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs flags, RequestId request) {
   const bool changes = flags.write || flags.truncate;
   if (changes && (client.options.read_only || in_snapshot(id))) co_return Error(ErrorCode::kReadOnly);
+  const Author by = client.handles.author(request);
+  if (const Result<void> free = changes ? client.handles.check_fence(by) : Result<void>(); !free)
+    co_return free.error();
   client.snapshot_reads.note(id);
   Inode& inode = client.inodes.get(id);
   Using use(inode);
@@ -95,8 +98,7 @@ Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs fl
   if (begins_anew && inode.losses.begin_again()) client.inodes.keep(inode);
   client.files.opened(inode, flags.write);
   if (flags.write) client.origins.opened(inode, request);
-  if (flags.write && !inode.in_journal && !inode.writer()->dirty()) inode.creator = 0;  // its work is durable
-  FileSystem::Opened opened{.handle = client.handles.add(inode, flags, request),
+  FileSystem::Opened opened{.handle = client.handles.add(inode, flags, by.job, request),
                             .attributes = client.view.seen(inode.attributes)};
   // Programs can read the kernel's cached pages without a request, so opening the file only for reading counts as a
   // read.
@@ -139,7 +141,7 @@ Result<HandleId> opened_by_create(Client& client, InodeId id, OpenFlagsFs flags)
   inode->file->here_only = client.leases.exclusive(*inode);
   client.files.counted(*inode);
   client.files.opened(*inode, flags.write);
-  return client.handles.add(*inode, flags);
+  return client.handles.add(*inode, flags, inode->file->creator);
 }
 
 Task<void> release(Client& client, HandleId id) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "fs/client/author.h"
 #include "fs/client/data/deadline.h"
 #include "fs/client/file_system.h"
 
@@ -77,14 +78,15 @@ Task<Result<FileSystem::ChunkRanges>> data_ranges(Client& client, HandleId handl
 Task<Result<Attributes>> prepare_write(Client& client, HandleId handle, StillWanted wanted);
 Task<Result<void>> write(Client& client, HandleId handle, uint64_t offset, Buffer data, StillWanted wanted,
                          RequestId request);
+Task<Result<void>> write_for_copy(Client& client, Author by, uint64_t offset, Buffer data, StillWanted wanted);
 Task<Result<void>> write_pages(Client& client, HandleId handle, uint64_t offset, Buffer data, RequestId request);
 Task<Result<uint64_t>> append(Client& client, HandleId handle, Buffer data, StillWanted wanted, RequestId request);
 // allocate.cc
 Task<Result<void>> change_range(Client& client, HandleId handle, FileSystem::RangeChange change, uint64_t offset,
-                                uint64_t length, bool keep_size, StillWanted wanted);
+                                uint64_t length, bool keep_size, StillWanted wanted, RequestId request);
 // clone.cc
 Task<Result<uint64_t>> copy_range(Client& client, HandleId from, uint64_t from_offset, HandleId to, uint64_t to_offset,
-                                  uint64_t length, StillWanted wanted);
+                                  uint64_t length, StillWanted wanted, RequestId request);
 // sync.cc
 Task<Result<void>> flush(Client& client, HandleId handle, RequestId request);
 Task<Result<void>> fsync(Client& client, HandleId handle, bool data_only, RequestId request, StillWanted wanted = {});
@@ -95,8 +97,12 @@ Task<Result<void>> sync_mount(Client& client, TimePoint deadline);
 Task<Result<void>> report_losses(Client& client);
 Task<Result<void>> sync_tree(Client& client, InodeId directory);
 Task<Result<void>> drain(Client& client, TimePoint deadline);
+// save_withheld.cc
+// Saves the oldest loss of the WithheldFiles, or gives it up if the mount may write nowhere. One call at a time.
+Task<void> save_withheld(Client& client);
 // locks.cc
-Task<Result<void>> set_lock(Client& client, HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait);
+Task<Result<void>> set_lock(Client& client, HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait,
+                            RequestId request);
 Task<Result<std::optional<FileLock>>> test_lock(Client& client, HandleId handle, FileLock lock);
 Task<void> release_locks(Client& client, HandleId handle, uint64_t owner);
 // Takes the exclusive lease, so that FileLocks can decide about the inode's locks.

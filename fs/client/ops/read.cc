@@ -63,9 +63,6 @@ Task<Result<Payload>> read(Client& client, HandleId id, uint64_t offset, uint32_
   inode.file->reads.erase(entry);
   // Without a lease, no recall would invalidate the kernel's pages.
   if (!covered(client, inode)) client.view.forget_pages(inode.id());
-  // If read-ahead fails, the kernel asks for single pages.
-  const uint64_t last_block = std::max(offset, (offset + within - 1) / kBlockSizeBytes * kBlockSizeBytes);
-  if (inode.writer() && !inode.writer()->sqlite_log().may_read(last_block)) co_return SqliteLog::error();
   co_return data;
 }
 

@@ -76,7 +76,6 @@ Task<Result<FileSystem::Listing>> ask_listing(Client& client, InodeId directory,
     std::optional<ChunkLocation> chunk = std::exchange(entry.only_chunk, std::nullopt);
     if (!entry.attributes || !client.view.hear(*entry.attributes, entry.leased ? of_entries : Lease{})) continue;
     client.names.placed(directory, entry.name, *entry.attributes);
-    client.inodes.get(entry.inode).sqlite_kind = SqliteLog::kind_of(entry.name);
     if (chunk) client.inodes.get(entry.inode).heard_only_chunk(*entry.attributes, std::move(*chunk), now);
   }
   for (DirectoryEntry& entry : listing.entries) {

@@ -23,13 +23,6 @@ Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, Remo
     if (!entry) co_return entry.error();
     by.under_lock = may_be_lock_file(client, entry->attributes);
   }
-  if (const Result<void> intact = client.lost_files.check(by.thread); !intact) {
-    // The file may be the original of a lost copy. The thread's own files are not, and may be lock files.
-    const Result<InodeId> file = co_await inode_named(client, parent, name);
-    if (!file) co_return file.error();
-    if (*file && !client.lost_files.has_created(by.thread, *file)) co_return intact;
-  }
-  if (follows_loss(client, by)) co_return session_ended(ErrorCode::kIo);
   std::vector<NameChange> names{{parent, name, false, {}}};
   UnlinkOp op{parent, std::move(name), keepers(client), by.user, by.removal, by.under_lock};
   Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request);

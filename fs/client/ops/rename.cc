@@ -62,7 +62,6 @@ Task<Result<void>> rename(Client& client, InodeId parent, std::string name, Inod
   if (!written) co_return written;
   bool trash = client.escrow.rules().trash;
   if (trash) trash = co_await client.charges.complete_for_trash(new_parent, new_name);
-  if (follows_loss(client, by)) co_return session_ended(ErrorCode::kIo);
   RenameOp op{.parent = parent,
               .name = std::move(name),
               .new_parent = new_parent,

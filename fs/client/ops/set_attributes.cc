@@ -22,9 +22,9 @@ SetAttributesOp op_of(InodeId inode, const FileSystem::Changes& changes) {
 }
 
 // False: nothing has changed, and the masters must set the size.
-Task<Result<bool>> extend_locally(Client& client, Inode& inode, HandleId handle, SetAttributesOp op) {
+Task<Result<bool>> extend_locally(Client& client, Inode& inode, Author by, SetAttributesOp op) {
   auto possible = [&] {
-    if (!client.handles.check(handle, FileLosses::Call::kTruncate)) return false;  // lost during the wait
+    if (!client.handles.check_fence(by)) return false;
     return client.gate.is_open() && !client.escrow.any_limits() && may_extend_locally(client, op);
   };
   if (!possible()) co_return false;
@@ -33,19 +33,19 @@ Task<Result<bool>> extend_locally(Client& client, Inode& inode, HandleId handle,
   if (!admitted) co_return admitted.error();
   if (!possible()) co_return false;
   const ChangeGate::Inside inside(client.gate);
-  Result<bool> extended = co_await writer.extend(op.size.value_or(0));
+  Result<bool> extended = co_await writer.extend(op.size.value_or(0), by, possible);
   co_return extended;
 }
 
-// Makes the change, in the journal or at the masters. `only_in`: see ChangeTag.
-Task<Result<MutationReply>> change(Client& client, Inode& inode, FileSystem::Changes changes, SessionId only_in = {}) {
+// Makes the change, in the journal or at the masters.
+Task<Result<MutationReply>> change(Client& client, Inode& inode, FileSystem::Changes changes, Author by) {
   // The masters take the current time from ctime, which never goes back, not even after a wrong clock.
   if (const FileTime now = client.master.now(); inode.attributes.ctime > now + MasterClock::kStandsStillMax.count()) {
     if (changes.size && !changes.mtime) changes.mtime_now = true;
     if (changes.mtime_now) changes.mtime = now;
     if (changes.atime_now) changes.atime = now;
   }
-  return change_inode(client, op_of(inode.id(), changes), inode.id(), changes.request, only_in);
+  return change_inode(client, op_of(inode.id(), changes), inode.id(), changes.request, by);
 }
 
 // Updates the cache with the result of a change.
@@ -84,37 +84,34 @@ Result<AttributesView> learn_size(Client& client, Inode& inode, const Attributes
   return view;
 }
 
-Task<Result<AttributesView>> set_size(Client& client, Inode& inode, FileSystem::Changes changes, uint64_t size) {
+Task<Result<AttributesView>> set_size(Client& client, Inode& inode, FileSystem::Changes changes, uint64_t size,
+                                      Author by) {
   if (size > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
   if (client.master.actor()) changes.clear_set_id = true;  // also for root, as in prepare_write()
-  // Without its lock, a truncation would cut off what others have written since.
-  const SessionId only_in = client.locks.session_of(inode.id(), changes.handle);
   const bool is_new = !client.effects.has_earlier(changes.request);
-  const auto report_locks = [&] { return client.handles.report(changes.handle, FileLosses::Call::kTruncate); };
-  const auto check_locks = [&] { return is_new ? report_locks() : Result<void>(); };
-  if (const Result<void> locked = check_locks(); !locked) co_return locked.error();
+  const auto check_fence = [&] { return is_new ? client.handles.check_fence(by) : Result<void>(); };
+  if (const Result<void> free = check_fence(); !free) co_return free.error();
   Result<bool> extended = false;
-  if (is_new) extended = co_await extend_locally(client, inode, changes.handle, op_of(inode.id(), changes));
+  if (is_new) extended = co_await extend_locally(client, inode, by, op_of(inode.id(), changes));
   if (!extended) co_return extended.error();
   if (*extended) co_return AttributesView{.attributes = client.view.seen(inode.attributes)};
   const Result<Semaphore::Permit> no_writes = co_await finish_writes(client, inode);
   if (!no_writes) co_return no_writes.error();
-  if (const Result<void> locked = check_locks(); !locked) co_return locked.error();  // lost during the waits
+  if (const Result<void> free = check_fence(); !free) co_return free.error();  // before any data is dropped
   Result<bool> dropped = false;
   if (inode.writer() && inode.writer()->lacks_space()) dropped = co_await inode.writer()->drop_for_truncation(size);
   if (!dropped) co_return dropped.error();
   const Attributes before = inode.attributes;
   // During an open with O_TRUNC, the kernel still writes pages back. Their commit must not restore the old size.
   if (inode.writer()) inode.writer()->set_truncating(true);
-  const Result<MutationReply> reply = co_await change(client, inode, changes, only_in);
+  const Result<MutationReply> reply = co_await change(client, inode, changes, by);
   if (inode.writer()) inode.writer()->set_truncating(false);
   if (*dropped && !reply) inode.writer()->truncation_failed();
-  if (reply.failed_with(ErrorCode::kIo)) (void)report_locks();  // this error reports them
   co_return learn_size(client, inode, before, size, reply);
 }
 
 // Sets the mtime of a file that has a writer.
-Task<Result<AttributesView>> set_time(Client& client, Inode& inode, FileSystem::Changes changes) {
+Task<Result<AttributesView>> set_time(Client& client, Inode& inode, FileSystem::Changes changes, Author by) {
   const bool new_owner = changes.uid.value_or(inode.attributes.uid) != inode.attributes.uid ||
                          changes.gid.value_or(inode.attributes.gid) != inode.attributes.gid;
   FileWriter& writer = *inode.writer();
@@ -130,7 +127,7 @@ Task<Result<AttributesView>> set_time(Client& client, Inode& inode, FileSystem::
   if (held->time && !client.effects.has_earlier(request)) changes.request = 0;
   std::optional<Origins::OnBehalf> on_behalf;
   if (changes.request == 0 && client.origins.is_on()) on_behalf.emplace(client.origins, inode.id(), request);
-  const Result<MutationReply> reply = co_await change(client, inode, changes);
+  const Result<MutationReply> reply = co_await change(client, inode, changes, by);
   if (reply) writer.replace_time(*held, reply->attributes.mtime);
   co_return learn(client, reply);
 }
@@ -140,14 +137,15 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly);
   Inode& inode = client.inodes.get(id);
   Using use(inode);
+  const Author by = client.handles.author(changes.request, changes.handle);
   if (changes.atime || changes.atime_now) co_await client.access_times.forget(id);
   Result<AttributesView> view = AttributesView();
   if (changes.size) {
-    view = co_await set_size(client, inode, changes, *changes.size);
+    view = co_await set_size(client, inode, changes, *changes.size, by);
   } else if ((changes.mtime || changes.mtime_now) && inode.writer()) {
-    view = co_await set_time(client, inode, changes);
+    view = co_await set_time(client, inode, changes, by);
   } else {
-    const Result<MutationReply> reply = co_await change(client, inode, changes);
+    const Result<MutationReply> reply = co_await change(client, inode, changes, by);
     view = learn(client, reply);
   }
   co_return view;

@@ -51,6 +51,17 @@ Task<bool> is_outside(Client& client, const Inode& file, const std::vector<Inode
   co_return terms && !std::ranges::includes(terms->limited, trees);
 }
 
+Task<Result<void>> wait_saved(Client& client, Deadline deadline) {
+  constexpr Duration kLookAgain = std::chrono::milliseconds(100);
+  Result<void> waited;
+  while (waited && !client.withheld.empty()) {
+    if (client.master.patience().is_over(deadline))
+      co_return Error(ErrorCode::kIo, std::to_string(client.withheld.size()) + " lost files are not saved yet");
+    waited = co_await client.tasks.sleep_for(kLookAgain);
+  }
+  co_return waited;
+}
+
 // Skips the files that are outside one of `trees`. Continues after an error.
 Task<Result<void>> sync_files(Client& client, std::vector<InodeId> trees, Deadline deadline) {
   const std::vector<FileSystem::Unsynced> dirty = client.files.unsynced();
@@ -66,7 +77,8 @@ Task<Result<void>> sync_files(Client& client, std::vector<InodeId> trees, Deadli
     Result<void> synced = co_await inode->writer()->sync();
     if (!synced && result) result = synced;
   }
-  const Result<void> told = co_await client.journal.wait_told({}, deadline);
+  Result<void> told = co_await client.journal.wait_told({}, deadline);
+  if (told) told = co_await wait_saved(client, deadline);
   co_return result ? told : result;
 }
 
@@ -98,7 +110,7 @@ Task<Result<void>> report_losses_in(Client& client, std::vector<InodeId> trees) 
   }
   if (count == 0) co_return Result<void>();
   co_return Error(ErrorCode::kIo, "earlier changes were lost (files and directories: " + std::to_string(count) +
-                                      "): find them in the mount's log, and write them again");
+                                      "): the mount's log names them, and the directories with saved copies");
 }
 
 // `done` is shared with the caller, which may stop waiting.
@@ -132,7 +144,7 @@ Task<Result<void>> flush(Client& client, HandleId id, RequestId request) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
-  if (!handle->flags.write || !inode.writer()) co_return client.handles.check(id, FileLosses::Call::kClose);
+  if (!handle->flags.write || !inode.writer()) co_return client.handles.check({.handle = id});
   Using use(inode);
   Result<void> flushed;
   if (client.has_durable_close()) {
@@ -141,7 +153,7 @@ Task<Result<void>> flush(Client& client, HandleId id, RequestId request) {
     flushed = co_await inode.writer()->flush(request);
   }
   if (flushed) flushed = co_await inode.writer()->show_pages();
-  Result<void> unseen = client.handles.check(id, FileLosses::Call::kClose);
+  Result<void> unseen = client.handles.check({.handle = id});
   co_return flushed ? std::move(unseen) : std::move(flushed);
 }
 
@@ -150,7 +162,7 @@ Task<Result<void>> fsync(Client& client, HandleId id, bool data_only, RequestId 
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
   Using use(inode);
-  handle->losses.begin_fsync();
+  const Author by = client.handles.author(request, id);
   Result<void> synced;
   if (inode.writer()) {
     synced = co_await inode.writer()->fsync(data_only, request);
@@ -160,7 +172,9 @@ Task<Result<void>> fsync(Client& client, HandleId id, bool data_only, RequestId 
   if (client.master.is_abandoned(request) || (wanted && !wanted())) co_return Error(ErrorCode::kInterrupted);
   // If the handle was released meanwhile, the file's next fsync must report the loss.
   if (client.handles.find(id) == nullptr && inode.losses.has_lost_data()) co_return Error(ErrorCode::kBadHandle);
-  Result<void> unseen = client.handles.end_fsync(id, client.inodes.take_data_loss(inode));
+  const bool was_lost = client.inodes.take_data_loss(inode);
+  Result<void> unseen = client.handles.report(by);
+  if (unseen && was_lost) unseen = Error(ErrorCode::kIo, "written data was lost");
   co_return synced ? std::move(unseen) : std::move(synced);
 }
 
@@ -168,9 +182,10 @@ Task<Result<void>> fsync(Client& client, HandleId id, bool data_only, RequestId 
 Task<Result<void>> fsync_directory(Client& client, InodeId directory, RequestId request) {
   Inode& inode = client.inodes.get(directory);
   Using use(inode);
+  const Author by = client.handles.author(request);
   Result<void> synced = co_await sync_changes(client, inode, request);
   (void)client.inodes.take_data_loss(inode);  // it has no data, but `cairn sync` must not repeat the report
-  co_return synced;
+  co_return synced ? client.handles.check_fence(by) : synced;
 }
 
 Task<Result<void>> sync_all(Client& client, Deadline deadline) {

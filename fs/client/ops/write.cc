@@ -18,8 +18,9 @@ Task<Result<void>> sync_if_wanted(Client& client, HandleId id, InodeId inode, Re
 }
 
 // Without an offset, appends. Returns the offset of the data.
-Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint64_t> offset, Buffer data,
+Task<Result<uint64_t>> write_new(Client& client, Author by, std::optional<uint64_t> offset, Buffer data,
                                  StillWanted wanted, RequestId request) {
+  const HandleId id = by.handle;
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
@@ -38,12 +39,12 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
   }
   if (!client.handles.find(id)) co_return Error(ErrorCode::kBadHandle);
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);  // other users of the handle need its errors
-  Result<void> unseen = client.handles.report(id, FileLosses::Call::kWrite);
+  Result<void> unseen = client.handles.report(by);
   if (!unseen) co_return unseen.error();
   const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite, request);
   if (!admitted) co_return admitted.error();
   Result<uint64_t> at = 0;
-  const StillWanted allowed = [&] { return client.handles.may_change(id, FileLosses::Call::kWrite, wanted, unseen); };
+  const StillWanted allowed = [&] { return client.handles.may_change(by, wanted, unseen); };
   bool is_free = client.gate.is_open() && !client.escrow.any_limits();
   if (is_free) {
     const ChangeGate::Inside inside(client.gate);
@@ -60,7 +61,7 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
   }
   if (!unseen) at = unseen.error();
   bool heard = !wanted || wanted();
-  if (!at && heard) client.handles.write_returns(id, at.error());
+  if (!at && heard) client.handles.write_returns(id);
   if (!at || inode.attributes.no_xattrs) co_return at;
   Result<void> synced = co_await sync_if_wanted(client, id, inode.id(), request, std::move(wanted));
   if (!synced) co_return synced.error();
@@ -72,14 +73,15 @@ Task<Result<uint64_t>> write_rest(Client& client, HandleId id, std::optional<uin
                                   StillWanted wanted, KeptEffect earlier) {
   if (earlier.lost != 0) {
     const Error lost = session_ended(ErrorCode::kIo);
-    if (!wanted || wanted()) client.handles.write_returns(id, lost);
+    if (!wanted || wanted()) client.handles.write_returns(id);
     co_return lost;
   }
   Result<void> done;
   if (earlier.bytes < data.size()) {
     if (offset) *offset += earlier.bytes;
     Buffer rest = data.slice(earlier.bytes, data.size() - earlier.bytes);
-    Result<uint64_t> at = co_await write_new(client, id, offset, std::move(rest), std::move(wanted), earlier.request);
+    const Author by = client.handles.author(earlier.request, id);
+    Result<uint64_t> at = co_await write_new(client, by, offset, std::move(rest), std::move(wanted), earlier.request);
     if (!at) done = at.error();
   } else {
     done = co_await sync_if_wanted(client, id, InodeId(earlier.inode), earlier.request, std::move(wanted));
@@ -91,18 +93,26 @@ Task<Result<uint64_t>> write_at(Client& client, HandleId id, std::optional<uint6
                                 StillWanted wanted, RequestId request) {
   if (std::optional<KeptEffect> earlier = client.effects.take_earlier(request))
     return write_rest(client, id, offset, std::move(data), std::move(wanted), *earlier);
-  return write_new(client, id, offset, std::move(data), std::move(wanted), request);
+  return write_new(client, client.handles.author(request, id), offset, std::move(data), std::move(wanted), request);
 }
 
 // For dirty pages that do not reach the file's writer. The kernel does not send them again.
 Error pages_lost(Client& client, InodeId inode, uint64_t offset, Error error) {
-  client.for_writers.lost(inode, error.code);
+  client.for_writers.lost(inode, WriterShared::Lost::kPages);
   log_warning("client.pages_not_written", "inode={} offset={} error={}", inode, offset, quoted(error.message()));
   return error;
 }
 
-// Fails for dirty pages whose lease has ended without dropping them. Other mounts may have written there since.
-Result<void> check_pages(Client& client, const Inode& inode, uint64_t offset) {
+// Fails for dirty pages whose job is fenced, or whose lease has ended without dropping them. Other mounts may have
+// written there since.
+Result<void> check_pages(Client& client, Inode& inode, HandleId id, uint64_t offset) {
+  if (const Result<void> free = client.handles.check_fence({.handle = id}); !free) {
+    if (inode.attributes.nlink > 0) client.inodes.lose_data(inode);
+    // The kernel uses one handle for the stores of all jobs: the last one that has mapped the file.
+    client.handles.data_lost(inode.id(), {}, client.handles.find(id)->first_after_fence);
+    log_warning("client.pages_not_written", "inode={} offset={} error={}", inode.id(), offset, quoted("fenced"));
+    return free;
+  }
   if (client.kernel_reset.pending()) return pages_lost(client, inode.id(), offset, session_ended(ErrorCode::kIo));
   if (!inode.pages_void) return {};
   return pages_lost(client, inode.id(), offset, {ErrorCode::kIo, "the lease has ended while this mount was silent"});
@@ -130,8 +140,8 @@ bool needs_touch(Client& client, Inode& inode) {
 Task<Result<Attributes>> prepare_write(Client& client, HandleId id, StillWanted wanted) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
-  const Result<void> unseen = !wanted || wanted() ? client.handles.report(id, FileLosses::Call::kWrite)
-                                                  : client.handles.check(id, FileLosses::Call::kAllocate);
+  const Author by{.handle = id};
+  const Result<void> unseen = !wanted || wanted() ? client.handles.report(by) : client.handles.check_fence(by);
   if (!unseen) co_return unseen.error();
   Inode& inode = handle->inode;
   Using use(inode);
@@ -143,7 +153,7 @@ Task<Result<Attributes>> prepare_write(Client& client, HandleId id, StillWanted 
     if (!touched) leased = touched.error();
   }
   if (leased) co_return inode.attributes;
-  if (!wanted || wanted()) client.handles.write_returns(id, leased.error());
+  if (!wanted || wanted()) client.handles.write_returns(id);
   co_return leased.error();
 }
 
@@ -156,6 +166,11 @@ Task<Result<void>> write(Client& client, HandleId id, uint64_t offset, Buffer da
   co_return at ? Result<void>() : Result<void>(at.error());
 }
 
+Task<Result<void>> write_for_copy(Client& client, Author by, uint64_t offset, Buffer data, StillWanted wanted) {
+  const Result<uint64_t> at = co_await write_new(client, by, offset, std::move(data), std::move(wanted), 0);
+  co_return at ? Result<void>() : Result<void>(at.error());
+}
+
 Task<Result<uint64_t>> append(Client& client, HandleId id, Buffer data, StillWanted wanted, RequestId request) {
   return write_at(client, id, std::nullopt, std::move(data), std::move(wanted), request);
 }
@@ -164,7 +179,7 @@ Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buf
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
-  if (const Result<void> current = check_pages(client, inode, offset); !current) co_return current;
+  if (const Result<void> current = check_pages(client, inode, id, offset); !current) co_return current;
   Using use(inode);
   if (FileWriter& writer = client.files.writer(inode); writer.must_decode(offset, data.size())) {
     const Result<void> decoded = co_await writer.decode_for_pages(offset, data.size(), request);
@@ -177,7 +192,8 @@ Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buf
   if (!client.handles.find(id)) co_return Error(ErrorCode::kBadHandle);
   const ChangeGate::Inside inside(client.gate);
   // The session may have ended during the waits.
-  if (const Result<void> current = check_pages(client, inode, offset); !current) co_return current;
+  if (const Result<void> current = check_pages(client, inode, id, offset); !current) co_return current;
+  client.files.writer(inode).will_change(client.handles.author(0, id));
   Result<void> written = co_await client.files.writer(inode).write_pages(offset, std::move(data), request);
   co_return written;  // the kernel reports errors to programs that sync
 }

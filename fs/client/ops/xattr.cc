@@ -72,7 +72,8 @@ Task<Result<void>> set_xattr(Client& client, SetXattrOp op, RequestId request) {
   std::string name = op.name;
   const Attributes* before = client.view.known(inode);
   bool first = !client.effects.has_earlier(request) && before && before->no_xattrs && op.acl == AclKind::kNone;
-  Result<MutationReply> reply = co_await change_inode(client, std::move(op), inode, request);
+  Result<MutationReply> reply =
+      co_await change_inode(client, std::move(op), inode, request, client.handles.author(request));
   if (!reply) co_return reply.error();
   client.view.learn(reply->attributes, true);
   // If the change was made here, the names are already known.
@@ -88,7 +89,8 @@ Task<Result<void>> remove_xattr(Client& client, RemoveXattrOp op, RequestId requ
   if (!client.effects.has_earlier(request)) none = co_await is_known_without(client, inode, op.name);
   if (!none) co_return none.error();
   if (*none) co_return Error(ErrorCode::kNoData);
-  Result<MutationReply> reply = co_await change_inode(client, std::move(op), inode, request);
+  Result<MutationReply> reply =
+      co_await change_inode(client, std::move(op), inode, request, client.handles.author(request));
   if (!reply) co_return reply.error();
   client.view.learn(reply->attributes, true);
   co_return Result<void>();

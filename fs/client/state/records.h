@@ -14,6 +14,8 @@ inline constexpr uint32_t kStateFormatOldest = 1;  // that this program reads; a
 inline constexpr uint32_t kStateFormatOfReplays = 2;
 // A release after 0.7.0 has made the mount. An older program would not serve its gate, and has unsafe defaults.
 inline constexpr uint32_t kStateFormatOfGates = 3;
+// The mount has fenced a job, or withheld files. An older program would take those records for damage.
+inline constexpr uint32_t kStateFormatOfLosses = 3;
 
 enum class RecordKind : uint8_t {
   kSession = 1,
@@ -36,6 +38,9 @@ enum class RecordKind : uint8_t {
   kDirectoryHandle,
   kForgetting,
   kListPosition,
+  kFence,
+  kWithheld,
+  kWithheldContent,
   kEnd,
 };
 
@@ -74,7 +79,9 @@ struct KeptEffect {
 // Tail: the encoded MetaOp.
 struct KeptJournalEntry {
   static constexpr RecordKind kKind = RecordKind::kJournalEntry;
-  uint64_t serial = 0;
+  static constexpr uint64_t kHasGroup = uint64_t{1} << 63;
+  static constexpr int kGroupBits = 23;
+  uint64_t serial = 0;  // with kHasGroup, its lowest bits are the job's process group; 0.7.0 only sorts by it
   int64_t at = 0;
   uint64_t touched[4] = {};  // inodes, or 0
 };
@@ -108,6 +115,7 @@ struct KeptInode {
   uint32_t type = 0;  // FileType
 };
 
+// Tail, from 0.8.0 on: KeptHandleJobs.
 struct KeptHandle {
   static constexpr RecordKind kKind = RecordKind::kHandle;
   enum Flag : uint32_t {
@@ -115,15 +123,22 @@ struct KeptHandle {
     kWrite = 2,
     kAppend = 4,
     kNoAtime = 8,
-    kLocksLost = 16,
-    kMayBeInCall = 32,
-    kAfterLoss = 64,
-    kNeedsLock = 128,
+    kFenced = 16 | 128,  // 0.7.0 sets either bit after a lost lock; it also uses 32 and 64
   };
   uint64_t handle = 0;
   uint64_t inode = 0;
   uint32_t flags = 0;
   uint32_t error = 0;  // the ErrorCode of a write error that it must still return; 0: none
+};
+struct KeptHandleJobs {  // see group_of()
+  uint32_t opener = 0;
+  uint32_t locker = 0;
+};
+
+// A process group that may change nothing more (Jobs).
+struct KeptFence {
+  static constexpr RecordKind kKind = RecordKind::kFence;
+  uint64_t group = 0;
 };
 
 // The locks of programs on one file. Tail: `locks` times KeptLock, and then KeptLockUse to the end.
@@ -163,7 +178,8 @@ struct KeptContent {
   uint32_t checksum = 0;  // of the data's piece_checksums()
 };
 
-// The time that the next commit of a file reports.
+// The time that the next commit of a file reports. Tail, from 0.8.0 on: the file's directory (u64; 0: unknown), and a
+// KeptAuthor for each author of changes that are not durable.
 struct KeptContentTime {
   static constexpr RecordKind kKind = RecordKind::kContentTime;
   enum Flag : uint64_t {
@@ -174,6 +190,36 @@ struct KeptContentTime {
   uint64_t inode = 0;
   int64_t mtime = 0;
   uint64_t flags = 0;
+};
+
+struct KeptAuthor {
+  uint64_t group = 0;
+  uint64_t handle = 0;
+};
+
+// One of the WithheldFiles. Tail: its name, a NUL, and the target of a symlink.
+struct KeptWithheld {
+  static constexpr RecordKind kKind = RecordKind::kWithheld;
+  enum Flag : uint64_t {
+    kIsNew = 1,     // otherwise only some of its content is withheld
+    kHasOwner = 2,  // and a mode
+    kHasTime = 4,   // that a program has set
+  };
+  uint64_t loss = 0;  // a serial number
+  uint64_t inode = 0;
+  uint64_t parent = 0;  // 0: unknown
+  uint64_t flags = 0;
+  int64_t mtime = 0;
+  uint32_t type = 0;  // FileType
+  uint32_t mode = 0;
+  uint32_t uid = 0;
+  uint32_t gid = 0;
+};
+// Refers to the data, like KeptContent.
+struct KeptWithheldContent {
+  static constexpr RecordKind kKind = RecordKind::kWithheldContent;
+  uint64_t loss = 0;
+  KeptContent content;
 };
 
 // A chunk that the masters have granted, and that is not yet part of a file.

@@ -154,10 +154,13 @@ uint32_t StateMemory::format() const {
   return enabled() ? head_->format : 0;
 }
 
+void StateMemory::require_reader(uint32_t format) {
+  if (enabled()) head_->oldest_reader = std::max(head_->oldest_reader, format);
+}
+
 void StateMemory::require_format(uint32_t format) {
-  if (!enabled()) return;
-  head_->oldest_reader = std::max(head_->oldest_reader, format);
-  head_->format = std::max(head_->format, format);
+  require_reader(format);
+  if (enabled()) head_->format = std::max(head_->format, format);
 }
 
 bool StateMemory::has_had_replayer() const {

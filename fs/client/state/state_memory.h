@@ -105,6 +105,8 @@ class StateMemory {
   bool enabled() const { return head_ != nullptr; }
   uint32_t format() const;
   // Keeps programs with a lower kStateFormat from taking over.
+  void require_reader(uint32_t format);
+  // Likewise, and raises format().
   void require_format(uint32_t format);
   // Whether a process of this mount has had a replayer.
   bool has_had_replayer() const;

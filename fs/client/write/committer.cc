@@ -134,7 +134,9 @@ Task<Outcome> Committer::conclude(Kind kind, Result<void> done, WriteErrors::Mom
   if (lacks_space || !is_temporary(outcome.error.code) || done) sender_.set_lacks_space(lacks_space);
   // No co_await may come between dropping the data and reporting its loss: the file would look complete meanwhile.
   // The end of a session has already dropped the refused data.
-  if (removed || (outcome.kind == Outcome::Kind::kRefused && !errors_.session_ended_since(asked))) sender_.discard();
+  const bool is_refused = !removed && outcome.kind == Outcome::Kind::kRefused && !errors_.session_ended_since(asked);
+  if (is_refused) shared_.withhold(inode_.id());
+  if (removed || is_refused) sender_.discard();
   if (removed) outcome = {};
   // A sync without an answer is repeated in the background. It is an error for the file's programs only if one of them
   // has asked for it, and not a snapshot, a recall or a command. A lack of space fails only the call, which its program

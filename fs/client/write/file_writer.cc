@@ -31,7 +31,7 @@ FileWriter::FileWriter(WriterShared& shared, Inode& inode)
     : shared_(shared),
       inode_(inode),
       pending_(inode.attributes),
-      kept_(shared.master.memory(), inode.id(), pending_),
+      kept_(shared.master.memory(), shared.keeps_writes, inode, pending_),
       admitted_(shared.world.executor(), kAllAdmitted),
       turn_(shared.world.executor()),
       written_at_(shared.world.clock().now()),
@@ -139,7 +139,7 @@ Task<Result<FileWriter::Room>> FileWriter::wait_for_room(uint64_t bytes, Deadlin
     durable = co_await shared_.patience.acquire(shared_.memory, bytes, until);
     wait.end(WaitKind::kMemory);
   }
-  if (durable && shared_.master.memory().enabled()) {
+  if (durable && shared_.keeps_writes) {
     bytes = std::max(bytes, kKeptBytesMin);
     if (shared_.kept_memory.free() < shared_.kept_bytes_max / 2 + bytes && uncommitted()) write_back_.hurry();
     if (!shared_.kept_memory.try_acquire(bytes, *committed)) {
@@ -173,9 +173,6 @@ Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer 
   if (!lock) co_return lock.error();
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
   if (errors_.any_since(began)) co_return errors_.last();  // after a loss, `offset` may be past the new end
-  // SQLite may leave its log unsynced for many transactions. Those that were written back cannot be lost any more.
-  if (inode_.sqlite_kind == SqliteLog::Kind::kLog && !uncommitted() && !sqlite_log_.has_gap()) sqlite_log_.clear();
-  if (offset && !sqlite_log_.admit_write(*offset, data.size())) co_return SqliteLog::error();
   ExclusiveLease::Writing writing(lease_);
   uint64_t at = offset.value_or(pending_.size());
   if (at + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
@@ -216,7 +213,7 @@ void FileWriter::pages_ended(uint64_t offset, const Result<void>& result) {
   shared_.leases.tell_news();
   if (result) return;
   // The kernel reports this only to a program that syncs, and only as EIO.
-  shared_.lost(inode_.id(), result.error().code);
+  shared_.lost(inode_.id(), WriterShared::Lost::kPages);
   log_warning("client.pages_not_written", "inode={} offset={} error={}", inode_.id(), offset,
               quoted(result.error().message()));
 }
@@ -246,8 +243,7 @@ Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, D
   Room room;
   (void)space_.try_take(offset, data.size());  // the program's stores cannot be refused any more
   (void)shared_.memory.try_acquire(data.size(), room.until_durable);
-  if (shared_.master.memory().enabled() && !shared_.kept_memory.try_acquire(data.size(), room.until_committed))
-    write_back_.hurry();
+  if (shared_.keeps_writes && !shared_.kept_memory.try_acquire(data.size(), room.until_committed)) write_back_.hurry();
   Result<void> written = co_await write_locked(offset, std::move(data), std::move(room), 0, until);
   co_return written;
 }
@@ -274,7 +270,7 @@ Task<Result<void>> FileWriter::allocate(uint64_t offset, uint64_t length, bool k
 }
 
 // Never waits for the lease: a recall may need dirty pages, which the kernel holds back until this call returns.
-Task<Result<bool>> FileWriter::extend(uint64_t size) {
+Task<Result<bool>> FileWriter::extend(uint64_t size, Author by, const StillWanted& wanted) {
   Result<Semaphore::Permit> lock = co_await sender_.lock(shared_.deadline());
   if (!lock) co_return lock.error();
   changes_.let_go_of_idle();
@@ -283,9 +279,9 @@ Task<Result<bool>> FileWriter::extend(uint64_t size) {
   const bool stays = size == pending_.size();
   const bool reserved = inode_.attributes.allocated_bytes > block_above(size) ||
                         !std::ranges::all_of(pending_.reservations(), &CommitOp::Reservation::released);
-  if (size < pending_.size() || (stays && reserved)) co_return false;
+  if (size < pending_.size() || (stays && reserved) || !wanted()) co_return false;
+  will_change(by);
   pending_.grow_to(size);
-  sqlite_log_.resized(size);
   range_changed(size);
   if (stays) reserve({.begin = block_above(size), .end = block_below(kMaxFileSizeBytes), .released = true});
   kept_.add_range(KeptContent::kGrown, 0, size);
@@ -351,7 +347,9 @@ void FileWriter::range_changed(uint64_t offset) {
 
 // ---------------------------------------------------------------- changes of the previous process
 
-void FileWriter::resume(InheritedWrites inherited) {
+void FileWriter::resume(InheritedWrites inherited, std::span<const Author> authors) {
+  for (const Author& by : authors)
+    kept_.add_author(by, inherited.changes.size());
   replay_.start(std::move(inherited));
   pages_unseen_ = dirty() && !lease_.held();
   write_back_.plan();
@@ -362,11 +360,8 @@ void FileWriter::resume(InheritedWrites inherited) {
 Task<Result<void>> FileWriter::fsync(bool data_only, RequestId request) {
   // Only under the lease may anything be left for later. Without it, others may write, and times would go back.
   Committer::Kind kind = data_only ? Committer::Kind::kFdatasync : Committer::Kind::kFsync;
-  const uint64_t writes = sqlite_log_.writes();
   Result<void> synced = co_await committer_.sync(pages_unseen_ ? Committer::Kind::kAll : kind, request);
   if (uncommitted()) write_back_.plan();  // to report the rest to the masters
-  if (synced && sqlite_log_.has_gap()) co_return SqliteLog::error();
-  if (synced) sqlite_log_.synced(writes);
   co_return synced;
 }
 
@@ -397,11 +392,6 @@ void FileWriter::replace_time(const HeldTime& held, FileTime time) {
   write_back_.plan();
 }
 
-bool FileWriter::closed() {
-  if (--handles_ == 0) sqlite_log_.clear();
-  return !open();
-}
-
 void FileWriter::last_close() {
   changes_.let_go_of_idle();
   if (uncommitted() || !chunks_.empty() || chunks_.has_unused()) write_back_.last_close();
@@ -409,7 +399,6 @@ void FileWriter::last_close() {
 
 void FileWriter::overlay(Attributes& attributes) const {
   if (uncommitted()) pending_.overlay(attributes, shared_.master.now());
-  attributes.size = std::max(attributes.size, sqlite_log_.size_min());
 }
 
 // ---------------------------------------------------------------- for readers
@@ -456,6 +445,7 @@ Task<void> FileWriter::give_up_lease(bool forget) {
   }
   if (!sender_.keeps()) sender_.keep_without_space(true);
   if (!synced && dirty()) {
+    if (!lacks_space()) shared_.withhold(inode_.id());
     discard();  // other mounts write from now on
     sender_.failed(synced.error());
   }
@@ -520,7 +510,6 @@ void FileWriter::truncation_failed() {
 
 void FileWriter::truncated(const Attributes& attributes) {
   kept_.drop(attributes.size, UINT64_MAX);
-  sqlite_log_.resized(attributes.size);
   space_.truncated(attributes.size);
   changes_.truncated(attributes);
   if (chunks_.has_unused()) tasks_.spawn(committer_.clean_up());
@@ -536,10 +525,16 @@ void FileWriter::replaced(const Attributes& attributes, uint64_t first, uint64_t
 // ---------------------------------------------------------------- losses and shutdown
 
 void FileWriter::lose(Error error) {
-  bool lost = ((dirty() || pending_.mtime()) && !pending_.all_synced()) || writing_pages();
+  const bool loses_data = (dirty() && !pending_.all_synced()) || writing_pages();
+  const bool loses_time = pending_.mtime() && !pending_.all_synced();  // after an fdatasync, which fences nobody
   errors_.session_ended();
+  if (loses_data) shared_.withhold(inode_.id());
   discard();
-  if (lost) sender_.failed(std::move(error));
+  if (loses_data) {
+    sender_.failed(std::move(error));
+  } else if (loses_time) {
+    sender_.delayed(std::move(error));
+  }
 }
 
 void FileWriter::discard() {

@@ -20,10 +20,10 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "common/runtime/task_group.h"
-#include "fs/client/sqlite_rules.h"
 #include "fs/client/write/chunk_opener.h"
 #include "fs/client/write/coded_chunks.h"
 #include "fs/client/write/committer.h"
@@ -66,6 +66,8 @@ class FileWriter {
   Task<Result<void>> decode_for_pages(uint64_t offset, uint64_t size, RequestId request = 0);
 
   // ---- changes of the content, one at a time
+  // Names the author of the next change. Call it from `wanted`.
+  void will_change(Author by) { kept_.add_author(by); }
   // Without an offset, appends to the file (O_APPEND). Returns the offset of the data. After an error, some
   // or all of the data may still be written, and count in the size. The waits share one deadline, but
   // ExclusiveLease::take() can exceed it.
@@ -86,14 +88,14 @@ class FileWriter {
   Task<Result<void>> allocate(uint64_t offset, uint64_t length, bool keep_size, const StillWanted& wanted);
   // Extends the file to `size` bytes with the next commit. False: the file would shrink, or keep its size and lose
   // reserved space, or the lease permits no write now. Nothing has changed then, and the masters must set the size.
-  Task<Result<bool>> extend(uint64_t size);
+  Task<Result<bool>> extend(uint64_t size, Author by, const StillWanted& wanted);
   // Frees the data that a truncation has cut off in the chunk at `index`, and begins the commit. Changes neither
   // content nor times. Waits only a few seconds, and not for the lease: kBusy without it.
   Task<Result<void>> trim(uint64_t index);
 
   // Takes over the changes of the previous process, and sends them again in the background. Call it before any other
   // change, when the inode has the masters' attributes. New changes and syncs wait for the replay, and can time out.
-  void resume(InheritedWrites inherited);
+  void resume(InheritedWrites inherited, std::span<const Author> authors = {});
 
   // ---- durability
   // Waits until all replicas have accepted everything that was written.
@@ -119,9 +121,8 @@ class FileWriter {
 
   // ---- handles open for writing
   void opened() { ++handles_; }
-  bool closed();  // true: it was the last one
+  bool closed() { return --handles_ == 0; }  // true: it was the last one
   bool open() const { return handles_ > 0; }
-  SqliteLog& sqlite_log() { return sqlite_log_; }
   // Call when the last handle that can write was closed. Begins to make everything durable, and to seal the chunks.
   void last_close();
   // Each handle returns the latest new write error once. The count increases with each new error.
@@ -203,6 +204,8 @@ class FileWriter {
   bool superseded(uint64_t index) { return chunks_.retire_if_committed(index); }
 
   // ---- losses and shutdown
+  std::vector<Author> take_authors() { return kept_.take_authors(); }
+  std::vector<ContentChange> take_content() { return kept_.take_content(); }
   // The session has ended: drops all uncommitted data, even if it is on disk. The masters still recover data that was
   // synced without a commit (PendingAttributes::ahead). The handles get `error` only if other changes are lost.
   void lose(Error error);
@@ -219,7 +222,7 @@ class FileWriter {
   Task<Result<Semaphore::Permit>> lock_to_write_pages(Deadline until);  // the page slot is enough
   struct Room {  // for the memory of written data
     Semaphore::Permit until_durable;
-    Semaphore::Permit until_committed;  // empty if the StateMemory is disabled
+    Semaphore::Permit until_committed;  // empty unless WriterShared::keeps_writes
   };
   // Waits until the WriteBrake has `admitted` the write. Returns the checksums of a large write if a thread has
   // computed them. Later writes and dirty pages wait for their turn meanwhile.
@@ -247,7 +250,6 @@ class FileWriter {
   Semaphore admitted_;
   Mutex turn_;
   WriteErrors errors_;
-  SqliteLog sqlite_log_;
   uint32_t handles_ = 0;        // open for writing
   uint32_t writing_pages_ = 0;  // calls of write_pages() and decode_for_pages() in progress
   bool pages_unseen_ = false;   // some were written without the lease: other mounts may still have old ones

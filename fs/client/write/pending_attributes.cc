@@ -88,18 +88,20 @@ void PendingAttributes::committed(const State& state) {
   if (!mtime_) mtime_was_set_ = false;
   unreported_.reset();
   bytes_ -= std::min(bytes_, state.bytes);
-  committed_generation_ = state.generation;
+  committed_generation_ = durable_generation_ = state.generation;
   first_in_sync_ = UINT64_MAX;
   changed();
 }
 
 void PendingAttributes::clean() {
   dirty_ = false;
+  durable_generation_ = generation_;
   changed();
 }
 
 void PendingAttributes::synced(const State& state, int64_t allocated) {
   unreported_ = {.size = state.size, .generation = state.generation, .allocated = allocated};
+  durable_generation_ = state.generation;
   bytes_ -= std::min(bytes_, state.bytes);
   changed();
 }

@@ -39,6 +39,7 @@ class PendingAttributes {
   const std::vector<CommitOp::Reservation>& reservations() const { return reservations_; }
   uint64_t generation() const { return generation_; }                      // increases with each change by this mount
   uint64_t committed_generation() const { return committed_generation_; }  // the last one that a commit has reported
+  uint64_t durable_generation() const { return durable_generation_; }      // likewise, or that a sync has made durable
   // Attributes::data_change of the content that the open chunks belong to.
   uint64_t content() const { return content_; }
   // No uncommitted change affects the file's content or reservations before this offset.
@@ -150,6 +151,7 @@ class PendingAttributes {
   std::vector<CommitOp::Reservation> reservations_;
   uint64_t generation_ = 0;
   uint64_t committed_generation_ = 0;
+  uint64_t durable_generation_ = 0;
   std::function<void()> changed_;
 };
 

@@ -179,6 +179,7 @@ Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, Deadlin
   if (!room && may_come_back) co_return room;
   std::vector<WriteRange> ranges = unsent_.take_chunk(index);
   if (!room) {  // final: this data can never be written
+    if (!is_full) shared_.withhold(inode_.id());
     end_before_loss(ranges.front().offset, ranges.back().offset + ranges.back().size);
     failed(room.error());
     co_return room;
@@ -275,6 +276,7 @@ void Sender::end_before_loss(uint64_t begin, uint64_t end) {
 }
 
 void Sender::failed(Error error) {
+  if (error.code != ErrorCode::kNoSpace) shared_.withhold(inode_.id());
   // All of a broken chunk past the sure size counts as lost, also what is on disk. See
   // PendingAttributes::end_unknown().
   std::vector<std::pair<uint64_t, uint64_t>> lost;
@@ -284,7 +286,7 @@ void Sender::failed(Error error) {
   chunks_.retire_broken();
   for (const auto& [begin, length] : lost)
     end_before_loss(begin, begin + length);
-  shared_.lost(inode_.id(), error.code);
+  shared_.lost(inode_.id(), WriterShared::Lost::kWrites);
   delayed(std::move(error));
   if (chunks_.empty() && unsent_.empty()) pending_.lost();
 }

@@ -30,6 +30,7 @@ struct WriterShared {
   Semaphore& memory;  // bytes that are not yet durable
   Semaphore& kept_memory;  // bytes that no commit has reported yet (KeptWrites)
   uint64_t kept_bytes_max;
+  bool keeps_writes;  // for the mount's next process, or to save them
   Effects& effects;
   RangeCache& ranges;
   Patience& patience;
@@ -39,7 +40,10 @@ struct WriterShared {
   // Called after a write error: written data may be lost, but still be in the kernel's pages.
   std::function<void(InodeId)> gave_up;
   // Called if the data is not kept for another attempt.
-  std::function<void(InodeId, ErrorCode cause)> lost;
+  enum class Lost : uint8_t { kWrites, kPages };  // kPages: only dirty pages that the writer has not accepted
+  std::function<void(InodeId, Lost)> lost;
+  // Called before uncommitted data is dropped, if it may still be saved elsewhere.
+  std::function<void(InodeId)> withhold;
   WriteBrake brake{world};
   TimePoint write_back_due{};  // for WriteBack
   // Until then, recalls do not wait for space, because one has just done so in vain. So `rm -r` waits only once.

@@ -9,8 +9,6 @@ namespace cairn {
 namespace {
 // Reading /proc for each file would slow `rm -r` down by a third.
 constexpr Duration kThreadKnownFor = std::chrono::milliseconds(5);
-// How long a thread may need from looking a name up to removing it.
-constexpr Duration kLookupToRemoval = std::chrono::seconds(2);
 }  // namespace
 
 Removers::Thread& Removers::find(uint32_t thread) {
@@ -56,21 +54,6 @@ Remover Removers::removes(const Caller& caller, InodeId directory) {
   remover.under_lock = own.locked_in == directory;
   remover.writes_files = own.changed != 0;
   return remover;
-}
-
-void Removers::outlived(uint32_t thread, SessionId session) {
-  if (clock_.now() >= outlived_until_) outlived_.clear();
-  outlived_[thread] = session;
-  outlived_until_ = clock_.now() + kLookupToRemoval;
-}
-
-void Removers::creates(uint32_t thread) {
-  outlived_.erase(thread);
-}
-
-SessionId Removers::first_session(uint32_t thread, SessionId current) const {
-  const auto found = outlived_.find(thread);
-  return found != outlived_.end() && clock_.now() < outlived_until_ ? found->second : current;
 }
 
 }  // namespace cairn

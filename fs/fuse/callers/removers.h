@@ -5,9 +5,6 @@
 // created, renamed or synced a file. Threads of the kernel have no removals: the NFS server spreads one `rm -r` over
 // all its threads.
 //
-// It also knows the session in which a removal began. The kernel first asks for the names and attributes on the path,
-// so these requests wait for a new session, and the removal itself arrives in that one.
-//
 // Event-loop thread only. A `thread` is the id in a request of the kernel; 0: unknown.
 #pragma once
 
@@ -37,13 +34,6 @@ class Removers {
   // The caller removes a name from `directory`.
   Remover removes(const Caller& caller, InodeId directory);
 
-  // `session` has ended while the thread was waiting for a name or for attributes.
-  void outlived(uint32_t thread, SessionId session);
-  // The thread creates a name. It must be able to rename or remove that one, which may be a lock file.
-  void creates(uint32_t thread);
-  // The session in which the thread's present removal began.
-  SessionId first_session(uint32_t thread, SessionId current) const;
-
  private:
   struct Thread {
     uint32_t process = 0;
@@ -63,8 +53,6 @@ class Removers {
   const CallerInfo& callers_;
   uint64_t moment_ = 0;
   boost::unordered_flat_map<uint32_t, Thread> recent_, older_;
-  boost::unordered_flat_map<uint32_t, SessionId> outlived_;  // by thread
-  TimePoint outlived_until_{};
 };
 
 }  // namespace cairn

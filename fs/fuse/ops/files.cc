@@ -20,15 +20,6 @@ using WriteWay = PageTraffic::WriteWay;
 // again.
 constexpr int kNameAttemptsMax = 50;
 
-// Whether the system call may continue after this WRITE. The kernel splits it after a first page that it has only in
-// part, and when a request is full, which 256 buffers of one byte can do. sendfile(2) and copy_file_range(2) write one
-// pipe at a time, usually 64 KiB.
-bool may_be_split_after(ByteRange written, const KernelPages& pages) {
-  constexpr uint64_t kFullRequestBytesMin = 256;
-  return written.end - written.begin >= kFullRequestBytesMin ||
-         (written.begin % pages.page_bytes != 0 && written.end % pages.page_bytes == 0);
-}
-
 // Without O_APPEND: each WRITE contains that flag, because fcntl() may change it, and dirty pages of mappings have
 // fixed positions.
 OpenFlagsFs open_flags(int flags) {
@@ -413,10 +404,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
     co_await drop_cleared_page(mount, inode);
   }
   co_await drop_pages_behind(mount, inode, &write);
-  if (written) {
-    inode->report(&KernelSize::written, range.end, reply.caller());
-    if (!mapped) mount.file_system.write_may_continue(handle, may_be_split_after(range, pages));
-  }
+  if (written) inode->report(&KernelSize::written, range.end, reply.caller());
   std::optional<KernelInode::Dropping> dropping;  // begins before the answer, which commits it
   if (!written || (at != offset && !direct)) dropping.emplace(*inode);
   if (how.o_direct && reply.wanted()) ended(!written);
@@ -450,7 +438,8 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
   // the pages after the answer. Reserving changes no byte, so it must not count: write_stored() would skip its range.
   std::optional<PageTraffic::Write> write;
   if (zero) write.emplace(inode->traffic(), ByteRange{offset, offset + length}, mount.clock.now(), WriteWay::kDirect);
-  Result<void> done = co_await mount.file_system.change_range(handle, change, offset, length, keep_size, wanted);
+  Result<void> done =
+      co_await mount.file_system.change_range(handle, change, offset, length, keep_size, wanted, reply.number());
   if (done && write) write->took_effect({offset, offset + length});
   inode->attributes_change();
   if (done && !keep_size) co_await prepare_extension(mount, inode, offset + length);
@@ -476,8 +465,9 @@ Task<void> copy_range(Mount& mount, Reply reply, Copy copy, Caller caller) {
   const bool dropped = co_await drop_privileges(mount, &reply, inode, copy.to_handle, caller);
   if (!dropped) co_return;
   PageTraffic::Write write(inode->traffic(), copy.range, mount.clock.now(), WriteWay::kDirect);
-  Result<uint64_t> copied = co_await mount.file_system.copy_range(
-      copy.from_handle, copy.from_offset, copy.to_handle, copy.range.begin, copy.range.end - copy.range.begin, wanted);
+  Result<uint64_t> copied =
+      co_await mount.file_system.copy_range(copy.from_handle, copy.from_offset, copy.to_handle, copy.range.begin,
+                                            copy.range.end - copy.range.begin, wanted, reply.number());
   inode->set_copy_was_shared(copied && copy.range.begin % kChunkSizeBytes == 0);
   if (copied) {
     write.took_effect({copy.range.begin, copy.range.begin + *copied});

@@ -72,7 +72,7 @@ Task<void> set_lock(Mount& mount, Reply reply, uint64_t handle, FileLock lock, b
   }
   // A program may repeat a call that a timer ends. Its operations must not pile up.
   if (waits && mount.file_system.is_cut_off()) (void)co_await mount.file_system.wait_for_masters(reply.number());
-  Result<void> set = co_await mount.file_system.set_lock(handle, lock, wait);
+  Result<void> set = co_await mount.file_system.set_lock(handle, lock, wait, reply.number());
   if (waiting) {
     mount.tasks.forget_on_stop(at_stop);
     waiting->reply = nullptr;

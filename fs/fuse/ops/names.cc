@@ -81,10 +81,7 @@ Task<bool> renames_outdated(Mount& mount, int thread, KernelInode::Place source,
 
 // Removers::removes() reads /proc, so a cluster without a trash skips it.
 Remover remover(Mount& mount, const Caller& caller, InodeId directory) {
-  Remover by = mount.file_system.has_trash() ? mount.removers.removes(caller, directory) : Remover();
-  by.session = mount.removers.first_session(caller.pid, mount.file_system.session());
-  by.thread = caller.pid;
-  return by;
+  return mount.file_system.has_trash() ? mount.removers.removes(caller, directory) : Remover();
 }
 
 }  // namespace

@@ -194,13 +194,12 @@ Task<Result<void>> FileCalls::rename(size_t mount, File* file, uint64_t to) {
   FileSystem& fs = scene_.fs(mount);
   const uint64_t from = file->place();
   const InodeId parent = scene_.directories[directory_of(from)], new_parent = scene_.directories[directory_of(to)];
-  const Remover by{.session = fs.session()};
   Result<void> done = co_await scene_.look_up(mount, file);
   if (!done) co_return done;
   const Result<Entry> target = co_await fs.lookup(new_parent, file_name(to));
   if (!target) co_return target.error();
   const RequestId request = ++requests_;
-  done = co_await fs.rename(parent, file_name(from), new_parent, file_name(to), 0, by, request);
+  done = co_await fs.rename(parent, file_name(from), new_parent, file_name(to), 0, {}, request);
   (void)fs.answering(request);
   co_return done;
 }
@@ -292,10 +291,9 @@ Task<void> FileCalls::remove(size_t mount, File* file) {
   const uint64_t from = file->place();
   const Call call = scene_.begin(mount, fmt::format("unlink file {} at {}", file->number, place_text(from)));
   begin_removal(call, *file);
-  const Remover by{.session = fs.session()};
   const RequestId request = ++requests_;
   Result<void> done = co_await scene_.look_up(mount, file);
-  if (done) done = co_await fs.unlink(scene_.directories[directory_of(from)], file_name(from), by, request);
+  if (done) done = co_await fs.unlink(scene_.directories[directory_of(from)], file_name(from), {}, request);
   (void)fs.answering(request);
   scene_.apply_dangers();
   const auto refusals = [&](const Rules& rules) { return rules.refusals(mount, directory_of(from), Need::kChange); };

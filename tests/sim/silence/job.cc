@@ -29,6 +29,7 @@ Task<void> Job::prepare() {
   const Result<Entry> made = co_await fs.make_directory(kRootInode, directory_.substr(1), 0755, {});
   if (!made) co_return scene_.fail(made.error().message());
   directory_inode_ = made->attributes.inode;
+  start_again();
   std::vector<MetaOp> rules;
   if (scene_.random->chance(1, 3)) rules.emplace_back(SetQuotaOp{.limits = Limits{.hard = {.bytes = kGiB}}});
   if (scene_.random->chance(1, 3)) {
@@ -52,6 +53,14 @@ Task<void> Job::run() {
   }
 }
 
+void Job::start_again() {
+  SimKernel& kernel = scene_.kernel(mount_);
+  if (group_ != 0) kernel.end_thread(group_);
+  group_ = kernel.new_thread();
+  kernel.set_thread(directory_inode_.value, group_);
+  if (log_inode_) kernel.set_thread(log_inode_.value, group_);
+}
+
 bool Job::has_lock() const {
   const FileSystem* fs = scene_.cluster.file_system(mount_);
   return log_ && !lock_is_taken_ && (!fs || fs->session() == lock_session_);
@@ -63,15 +72,18 @@ Task<void> Job::lock() {
   const Sys<SimKernel::FilePtr> file = co_await kernel.open(log_path_, O_RDWR | O_CREAT | O_APPEND);
   const SimKernel::Lock wanted{.kind = lock_kind_, .process = kJobProcess, .type = F_WRLCK};
   int error = file.error;
-  if (file) error = co_await kernel.set_lock(file.value, wanted, nullptr);
+  if (file) {
+    log_inode_ = InodeId(SimKernel::inode_of(file.value));
+    kernel.set_thread(log_inode_.value, group_);
+    error = co_await kernel.set_lock(file.value, wanted, nullptr);
+  }
   if (file && error != 0) (void)co_await kernel.close(file.value, kJobProcess);
   const int loss = scene_.loss_error(mount_);
-  if (!scene_.end(call, error, {EAGAIN, loss, loss != 0 ? ESTALE : 0})) co_return;
+  if (!scene_.end(call, error, {EAGAIN, loss, loss != 0 ? ESTALE : 0})) co_return start_again();
   const FileSystem* fs = scene_.cluster.file_system(mount_);
   lock_session_ = fs ? fs->session() : scene_.mounts[mount_].session;
   lock_is_taken_ = false;
   log_ = file.value;
-  log_inode_ = InodeId(SimKernel::inode_of(log_));
 }
 
 Task<void> Job::append() {
@@ -93,6 +105,7 @@ Task<void> Job::append() {
       call = scene_.begin(mount_, "closing the log");
       const int error = co_await scene_.kernel(mount_).close(std::exchange(log_, nullptr), kJobProcess);
       scene_.end(call, error, {scene_.loss_error(mount_), is_done ? 0 : written.error});
+      if (!is_done) start_again();
     }
   }
   is_appending_ = false;
@@ -100,8 +113,11 @@ Task<void> Job::append() {
 
 Task<void> Job::create() {
   const std::string path = fmt::format("{}/{}", directory_, ++next_number_);
+  const bool is_fenced = log_ && !has_lock();
   const Scene::CallRef call = scene_.begin(mount_, "create " + path);
   const Sys<SimKernel::FilePtr> file = co_await scene_.kernel(mount_).open(path, O_WRONLY | O_CREAT | O_EXCL);
+  if (is_fenced && file) scene_.fail(fmt::format("mount{} has created {} without its lock", mount_, path));
+  if (is_fenced) scene_.count("creations of fenced jobs");
   int error = file.error;
   if (file) error = co_await scene_.kernel(mount_).close(file.value);
   names_.push_back({path, scene_.end(call, error, {scene_.loss_error(mount_)})});
@@ -178,24 +194,47 @@ Task<void> Job::make_snapshot() {
 Task<void> Job::check() {
   SimKernel& kernel = scene_.kernel(kChanger);
   const uint64_t losses = scene_.mounts[mount_].losses;
-  const bool may_lack = std::exchange(checked_losses_, losses) != losses;
+  std::string saved;
+  if (std::exchange(checked_losses_, losses) != losses) saved = co_await read_saved();
   for (const Output& name : std::exchange(names_, {})) {
     const Sys<SimKernel::Stat> found = co_await kernel.stat(name.text);
-    if (!found && name.is_sure && !may_lack) scene_.fail(name.text + " is lost");
+    if (found || !name.is_sure) continue;
+    if (!saved.contains(name.text.substr(directory_.size()) + ':')) scene_.fail(name.text + " is lost");
+    scene_.count("files that were saved");
   }
   const Sys<SimKernel::FilePtr> file = co_await kernel.open(log_path_, O_RDONLY);
   Sys<std::string> log{.error = file.error == ENOENT ? 0 : file.error};
   if (file) log = co_await kernel.read(file.value, 0, kMiB);
   if (file) (void)co_await kernel.close(file.value);
   if (!log) scene_.fail(log_path_ + " cannot be read");
-  check_log(log.value, may_lack);
+  check_log(log.value, saved);
   if (has_lock() && scene_.random->chance(1, 2)) co_await take_lock(false);
 }
 
-void Job::check_log(const std::string& found, bool may_lack) {
+Task<std::string> Job::read_saved() {
+  SimKernel& kernel = scene_.kernel(kChanger);
+  std::string saved;
+  const Sys<SimKernel::Listing> entries = co_await kernel.list(directory_);
+  for (const auto& [entry, number] : entries.value) {
+    if (!entry.starts_with(".recovered-")) continue;
+    const Sys<SimKernel::Listing> files = co_await kernel.list(directory_ + '/' + entry);
+    for (const auto& [name, inode] : files.value) {
+      const Sys<SimKernel::FilePtr> file = co_await kernel.open(directory_ + '/' + entry + '/' + name, O_RDONLY);
+      if (!file) continue;
+      const Sys<std::string> content = co_await kernel.read(file.value, 0, kMiB);
+      saved += '/' + name + ':' + content.value;
+      (void)co_await kernel.close(file.value);
+    }
+  }
+  co_return saved;
+}
+
+void Job::check_log(const std::string& found, const std::string& saved) {
   for (const Output& record : std::exchange(records_, {})) {
     const bool exists = found.starts_with(checked_log_ + record.text);
-    if (exists || (record.is_sure && !may_lack)) checked_log_ += record.text;
+    const bool is_saved = !exists && saved.contains(record.text);
+    if (is_saved) scene_.count("records that were saved");
+    if (exists || (record.is_sure && !is_saved)) checked_log_ += record.text;
   }
   if (found != checked_log_) scene_.fail(fmt::format("{} contains {:?}, not {:?}", log_path_, found, checked_log_));
 }

@@ -1,5 +1,6 @@
 // Job is a program that works alone in its directory: it locks its log, appends to it without fsync, and creates files.
-// Its mount's silence must cost it nothing, unless the changer's mount needs what it holds.
+// Its mount's silence must cost it nothing, unless the changer's mount needs what it holds. Then the job must be
+// fenced, and all that it has lost must be saved.
 #pragma once
 
 #include <string>
@@ -40,10 +41,12 @@ class Job {
 
   Task<void> lock();
   Task<void> create();
+  void start_again();              // as another process group
+  Task<std::string> read_saved();  // the names and contents of all saved files
   Task<void> take_lock(bool waits);
   Task<void> break_lock();
   Task<void> make_snapshot();
-  void check_log(const std::string& found, bool may_lack);
+  void check_log(const std::string& found, const std::string& saved);
   bool has_lock() const;
 
   Scene& scene_;
@@ -52,6 +55,7 @@ class Job {
   const SimKernel::Lock::Kind lock_kind_;
   InodeId directory_inode_, log_inode_;
   SimKernel::FilePtr log_;  // null unless it is locked
+  uint32_t group_ = 0;
   SessionId lock_session_;  // in which it was locked
   bool lock_is_taken_ = false;
   bool is_appending_ = false;

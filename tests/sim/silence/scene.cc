@@ -56,6 +56,7 @@ SimClusterOptions Scene::cluster_options(uint64_t seed) {
   all.master.session_grace = grace;
   all.simulator.latency_max = 100us + some(4ms);
   if (options.events) all.simulator.trace = options.story;
+  all.client.saves_files_as = Ownership();
   all.client.names_local = random->chance(3, 4);
   if (random->chance(1, 4)) all.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
   all.before_mount = [this](size_t i, ClientOptions& client) { watchdogs[i].prepare(client); };

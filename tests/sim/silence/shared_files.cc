@@ -223,9 +223,11 @@ Task<void> SharedFiles::list(size_t mount) {
 // ---------------------------------------------------------------- stores into mappings
 
 Task<void> SharedFiles::open_mapping(size_t mount) {
+  if (FilePtr old = std::move(readers_[mount].mapping)) (void)co_await scene_.kernel(mount).close(std::move(old));
   const Sys<FilePtr> file = co_await scene_.kernel(mount).open(names_[mount].path, O_RDWR);
   if (!file) co_return scene_.fail(names_[mount].path + " cannot be opened");
   (void)co_await scene_.kernel(mount).fstat(file.value);
+  (void)co_await scene_.kernel(mount).fsync(file.value);  // takes the report of the previous handle's loss
   readers_[mount].mapping = file.value;
 }
 
@@ -250,7 +252,9 @@ Task<void> SharedFiles::store(size_t mount) {
 Task<void> SharedFiles::sync_stores(size_t mount) {
   const Scene::CallRef call = scene_.begin(mount, "msync");
   const int error = co_await scene_.kernel(mount).fsync(readers_[mount].mapping);
-  const bool is_synced = scene_.end(call, error, {scene_.loss_error(mount), readers_[mount].stores_may_fail ? EIO : 0});
+  // A refused store fences the handle. check_stores() judges that refusal.
+  const bool may_fail = readers_[mount].stores_may_fail || scene_.mounts[mount].failed_write_backs > 0;
+  const bool is_synced = scene_.end(call, error, {scene_.loss_error(mount), may_fail ? EIO : 0});
   if (!is_synced) ++scene_.mounts[mount].failed_write_backs;
 }
 

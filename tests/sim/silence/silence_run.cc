@@ -93,12 +93,22 @@ class SilenceRun {
       complete(mount, shared_.sync_stores(mount));
     }
     for (const size_t mount : readers_) {
+      const bool may_be_fenced = scene_.mounts[mount].failed_write_backs > 0;
       complete(kChanger, shared_.check_stores(mount));
+      if (may_be_fenced) complete(mount, shared_.open_mapping(mount));
+      wait_until_saved(mount);
       scene_.mounts[mount].may_lose = false;
       complete(kChanger, job(mount).check());
     }
     scene_.mounts[kChanger].has_time_since = scene_.now();
     scene_.had_election = false;
+  }
+
+  void wait_until_saved(size_t mount) {
+    const auto is_done = [&] {
+      return scene_.mounts[mount].process && cluster_.file_system(mount)->backlog().size == 0;
+    };
+    if (scene_.mounts[mount].losses > 0 && !scene_.run_until(is_done, 30s)) scene_.fail("lost files are not saved");
   }
 
   void rest() {

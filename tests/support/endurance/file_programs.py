@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -193,11 +194,10 @@ class Ledger(Program):
     def write(self, page):
         data = self.random.randbytes(self.PAGE)
         self.allowed[page].add(data)
-        try:
-            write_synced(f"{self.fragile_place}/pages", data, "r+b", page * self.PAGE)
-        except OSError:
-            if not self.may_fail.value:
-                raise
+        done = subprocess.run(["dd", f"of={self.fragile_place}/pages", f"bs={self.PAGE}", f"seek={page}", "conv=notrunc,fsync"],
+                              input=data, capture_output=True, check=False, process_group=0)  # a loss fences this job
+        if done.returncode != 0:
+            assert self.may_fail.value, done.stderr
             return False
         self.allowed[page] = {data}
         return True

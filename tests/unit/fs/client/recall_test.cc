@@ -19,7 +19,7 @@ TEST(Recall, ReleasesTheReadsThatThePreviousOneHeld) {
   Client& client = cluster.client();
   Inode& inode = cluster.inode();
   TaskGroup tasks(cluster.world().executor(), cluster.world().clock());
-  const FileSystem::HandleId handle = client.handles.add(inode, {.read = true});
+  const FileSystem::HandleId handle = client.handles.add(inode, {.read = true}, kNoJob);
   inode.recalls = std::make_unique<PendingRecalls>();
   inode.file->hold_reads = true;
   auto read = FileCluster::begin(tasks, client.read(handle, 0, 1, 0));

@@ -51,22 +51,6 @@ TEST_F(FileWriterTest, NoWriteOvertakesOneThatWaitsForItsChecksums) {
   EXPECT_TRUE(first->has_value());
 }
 
-TEST_F(FileWriterTest, SqliteCannotContinueItsLogAfterAGap) {
-  cluster_.inode().sqlite_kind = SqliteLog::Kind::kLog;
-  const auto write_at = [this](uint64_t offset) { return run(writer_.write(offset, Buffer::zeros(10), {})); };
-  EXPECT_TRUE(write_at(0));
-  EXPECT_TRUE(run(writer_.sync()));
-  EXPECT_TRUE(write_at(10));
-  writer_.sqlite_log().lose(SqliteLog::Kind::kLog);
-  EXPECT_TRUE(write_at(20).failed_with(ErrorCode::kIo));
-  EXPECT_TRUE(run(writer_.fsync(true)).failed_with(ErrorCode::kIo));
-  EXPECT_TRUE(writer_.sqlite_log().may_read(0));
-  EXPECT_FALSE(writer_.sqlite_log().may_read(10));
-  EXPECT_TRUE(write_at(10));
-  EXPECT_TRUE(write_at(20));
-  EXPECT_TRUE(run(writer_.fsync(true)));
-}
-
 TEST_F(FileWriterTest, DataIsWrittenBackWithoutASync) {
   EXPECT_TRUE(append(10));
   cluster_.simulator.run_for(1s);
