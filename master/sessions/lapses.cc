@@ -98,7 +98,7 @@ void Lapses::look() {
   const TimePoint quiet = quiet_since();
   std::vector<SessionId> sessions;
   for (const auto& [session, state] : states_) {
-    if (state.heard_at <= quiet && !state.logging) sessions.push_back(session);
+    if (state.heard_at <= quiet && !state.logging && !hooks_.waits_for_log(session)) sessions.push_back(session);
   }
   for (const SessionId session : sessions) {
     if (has_lapsed(session)) {

@@ -36,6 +36,7 @@ class Lapses {
   struct Hooks {
     std::function<Task<Result<void>>(SessionId)> end;  // logs the end, and calls forget()
     std::function<void(SessionId)> fell_silent;        // waiting requests may now have a need
+    std::function<bool(SessionId)> waits_for_log;      // then its mount is not silent
     std::function<void(std::string)> record_event;
   };
   // Call this once, when the term begins.

@@ -437,7 +437,7 @@ Task<void> Recalls::run() {
       // Give the session its full time again if this process was stopped, if the session waits for another one to free
       // the page slot (which is limited, too), or if some sessions have not reported yet.
       if (now - planned > kStoodStill || waits_for_slot(session) || !hooks_.all_known()) excuse(session, now);
-      if (kept_waiting_ && kept_waiting_(session)) allow_more_time(session);
+      if (hooks_.waits_for_log(session) || (kept_waiting_ && kept_waiting_(session))) allow_more_time(session);
     }
     planned = look_after(now);
     if (std::optional<LeaseTable::Asked> greedy = table_.greediest()) tell({*greedy});

@@ -41,6 +41,8 @@ class Recalls {
     // Whether all sessions that may trust leases have reported them to this leader. Until then, unanswered recalls do
     // not end a session, because it may first have to commit something, which waits for these reports.
     std::function<bool()> all_known;
+    // The session's mount waits for a slow log, so it gets more time.
+    std::function<bool(SessionId)> waits_for_log;
     // The session has ended, and trusts no lease any more.
     std::function<void(SessionId)> leases_ended;
   };

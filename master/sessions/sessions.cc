@@ -18,6 +18,7 @@ constexpr Duration kTickPeriod = std::chrono::seconds(1);
 // If this process did not run for so long (it or its machine was stopped), it could not receive renewals. All sessions
 // then get their full time again.
 constexpr Duration kStall = std::chrono::seconds(1);
+constexpr int kSlowLogShare = 10;  // the log is slow if a renewal waits for this fraction of the session time
 // The pause between two entries with renewals grows with the number of sessions. Shorter ones than the minimum are left
 // out.
 constexpr Duration kGatherPerSession = std::chrono::microseconds(5);
@@ -71,10 +72,12 @@ void Sessions::start(std::function<void(std::string)> record_event) {
   }
   kept_.leases.begin_term(core_.term());
   kept_.unreported.start();
+  const auto is_delayed = [this](SessionId session) { return waits_for_log(session); };
   kept_.recalls.start({.fence = [this](SessionId session) { return fence(session); },
                        .lapse = [this](SessionId session) { return kept_.lapses.lapse_instead_of_ending(session); },
                        .need = [this](SessionId session, InodeId inode) { kept_.lapses.need_inode(session, inode); },
                        .all_known = [this] { return kept_.unreported.only_lapsed(); },
+                       .waits_for_log = is_delayed,
                        .leases_ended = [this](SessionId session) { has_claimed(session); }});
   const auto fell_silent = [this](SessionId session) {
     kept_.unreported.fell_silent(session);
@@ -83,6 +86,7 @@ void Sessions::start(std::function<void(std::string)> record_event) {
   };
   kept_.lapses.start({.end = [this](SessionId session) { return end(session); },
                       .fell_silent = fell_silent,
+                      .waits_for_log = is_delayed,
                       .record_event = std::move(record_event)});
   tasks_.spawn(run());
   tasks_.spawn(watch_drains());
@@ -239,11 +243,10 @@ Task<Result<void>> Sessions::wait_known(SessionId session, InodeId inode, InodeU
 }
 
 // Lets the session lapse from now on. If this fails, the next renewal tries again. The sessions of commands and mirrors
-// never lapse: no program uses their locks.
+// never lapse: they begin again after a silence, and an old session would only delay snapshots and `mirror forget`.
 Task<void> Sessions::log_owner(SessionId session) {
   const auto known = owners_.find(session);
   const Result<SessionRecord> record = core_.machine().session(session);
-  // Commands and mirrors begin again after a silence. Their old sessions would only delay snapshots and `forget`.
   if (known == owners_.end() || !record || !record->mountpoint.starts_with('/')) co_return;
   const Owner& now = known->second;
   SessionOwner owner{.certificate = now.certificate, .peer = now.peer, .role = std::to_underlying(now.role)};
@@ -297,14 +300,7 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   if (claims) {
     kept_.open_files.reclaim(request.session, request.open_inodes);
   }
-  Promise<void> promise(core_.world().executor());
-  Future<void> future = promise.future();
-  renewals_.push_back({request.session, std::move(promise)});
-  if (!renewing_) {
-    renewing_ = true;
-    tasks_.spawn(renew_batches());
-  }
-  Result<void> renewed = co_await std::move(future);
+  const Result<void> renewed = co_await log_renewal(request.session);
   if (!renewed) co_return renewed.error();
   if (claims && !request.unanswered.empty()) {
     Result<void> counted = co_await count_created(request.session, std::move(request.unanswered));
@@ -359,6 +355,29 @@ Task<Result<void>> Sessions::count_created(SessionId session, std::vector<uint64
   // A session that has reported everything may also have closed some of these files since.
   if (!has_said(session)) kept_.open_files.reclaim(session, *created);
   co_return Result<void>();
+}
+
+// A mount that waits for the log is not silent, however long that takes.
+Task<Result<void>> Sessions::log_renewal(SessionId session) {
+  Promise<void> promise(core_.world().executor());
+  Future<void> future = promise.future();
+  renewals_.push_back({session, std::move(promise)});
+  const auto unlogged = unlogged_.emplace(session, core_.world().clock().now());
+  if (!std::exchange(renewing_, true)) tasks_.spawn(renew_batches());
+  const Result<void> renewed = co_await std::move(future);
+  if (waits_for_log(session)) {
+    kept_.recalls.allow_more_time(session);
+    kept_.lapses.heard(session);
+  }
+  unlogged_.erase(unlogged);
+  co_return renewed;
+}
+
+// The mount's renewals show how slow the log is. It needs the log for its commits, too, before it can answer a recall.
+bool Sessions::waits_for_log(SessionId session) const {
+  const auto oldest = unlogged_.lower_bound(session);
+  if (oldest == unlogged_.end() || oldest->first != session) return false;
+  return core_.world().clock().now() - oldest->second > core_.machine().cluster().session_ms * 1ms / kSlowLogShare;
 }
 
 // Renewals that arrive while an entry is being logged, or in the pause after it, share the next one. So many sessions

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -130,7 +131,9 @@ class Sessions {
   Task<void> confirm_ended(SessionId session) const;
   Task<void> run();
   Task<Result<void>> count_created(SessionId session, std::vector<uint64_t> unanswered);
+  Task<Result<void>> log_renewal(SessionId session);
   Task<void> renew_batches();
+  bool waits_for_log(SessionId session) const;
   Task<Result<void>> end(SessionId session);
   Task<void> fence(SessionId session);
   void forget(SessionId session, bool by_itself);
@@ -150,6 +153,7 @@ class Sessions {
   };
   std::vector<Renewal> renewals_;
   bool renewing_ = false;
+  std::multimap<SessionId, TimePoint> unlogged_;  // the renewals that wait for the log, and since when
   std::unordered_map<SessionId, Owner> owners_;
   RestartReports restarts_;
   ActivityBoard activity_;

@@ -208,6 +208,8 @@ cairn_seeds_test(sim_kernel_sync_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 5
 cairn_seeds_test(sim_strict_seeds PROGRAM cairn_sim SEED 2001 COUNT 48 ARGS --kernel --strict)
 # The leader dies together with a mount, or while one is cut off or stopped.
 cairn_seeds_test(sim_elections_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --kernel --elections)
+# Sessions are short, and the masters or their disks stall for longer.
+cairn_seeds_test(sim_stalls_seeds PROGRAM cairn_sim SEED 21 COUNT 16 LONG 200 ARGS --kernel --stalls --strict)
 # Their processes die at random messages, and are replaced.
 cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 10 LONG 50 VARIANT ARGS --kernel --restarts --sync-names --faults none)
 cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 LONG 30 ARGS --kernel --restarts)

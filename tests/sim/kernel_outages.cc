@@ -1,5 +1,5 @@
-// KernelRun with --hard: outages of all masters or all chunkservers that outlast every limit of a soft mount. They
-// permit no error, and end no session.
+// Faults of the servers that permit no error, and end no session. With --hard: outages of all masters or all
+// chunkservers that outlast every limit of a soft mount. With --stalls: masters that are slower than a session is long.
 #include <algorithm>
 #include <fmt/format.h>
 
@@ -46,6 +46,32 @@ bool KernelRun::next_outage() {
   dead_sessions_.stand_still(now(), whole);
   locks_.outage(now(), outage_end_);
   return true;
+}
+
+// As on an overloaded machine: the masters work only for moments.
+void KernelRun::next_stall() {
+  const std::optional<size_t> leader = cluster_.leading_master();
+  const Duration longest = some(12s);
+  const TimePoint until = now() + some(12s);
+  result_.count_fault("masters stall");
+  const bool are_all = !leader || random_->chance(1, 2);
+  for (const size_t master : are_all ? cluster_.wanted_masters() : std::vector{*leader})
+    stall(master, longest, until);
+}
+
+void KernelRun::stall(size_t master, Duration longest, TimePoint until) {
+  SimNode& node = cluster_.master(master);
+  const Duration duration = some(longest);
+  const bool is_disk = random_->chance(1, 2);
+  tell(fmt::format("fault: master{}{} stalls for {} ms", master, is_disk ? "'s disk" : "", duration / 1ms));
+  is_disk ? node.disks().at(0).hang_until(now() + duration) : node.pause();
+  later(duration, [this, &node, master, longest, until] {
+    if (node.paused()) node.resume();
+    master_changes();
+    connections_cut_at_ = now();
+    if (now() >= until) return;
+    later(some(random_->chance(1, 2) ? Duration(5ms) : 500ms), [=, this] { stall(master, longest, until); });
+  });
 }
 
 // A wait for a lock may take any time.

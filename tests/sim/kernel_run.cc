@@ -48,6 +48,7 @@ SimClusterOptions kernel_cluster_options(uint64_t seed, const WorkloadOptions& o
   cluster.client.clone_min_bytes = 1;
   cluster.client.access_times = AccessTimeRule::kRelative;
   if (codes_chunks(seed)) code_quickly(cluster);
+  if (options.stalls) cluster.master.session_time = 2s + random->below(4) * 1s;
   return cluster;
 }
 
@@ -555,6 +556,7 @@ void KernelRun::next_election() {
 void KernelRun::next_fault() {
   if (now() < calm_at_ + quiet_time_ || avoids_faults()) return;
   quiet_time_ = 500ms + some(4s);
+  if (options_.stalls) return next_stall();
   if (options_.hard && next_outage()) return;
   constexpr std::array<uint32_t, 7> kKinds = {kKillServer, kKillMaster, kKillMount, kPartition,
                                               kReset,      kPause,      kTransfer};

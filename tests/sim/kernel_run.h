@@ -136,6 +136,8 @@ class KernelRun {
 
   // kernel_outages.cc
   bool next_outage();
+  void next_stall();
+  void stall(size_t master, Duration longest, TimePoint until);
   bool has_met_outage(const Call& call) const;
   void watch_outage();
 

@@ -88,6 +88,7 @@ struct WorkloadOptions {
   bool changes = false;                         // keep a list of changes, and check it
   bool restarts = false;                        // with kernels: the mounts' processes die often, and are replaced
   bool elections = false;                       // with kernels: all faults are elections, mostly with an absent mount
+  bool stalls = false;                          // with kernels: sessions are short, and all faults are slow masters
   bool hard = false;                            // ClientOptions::hard; with kernels, adds long outages
   Duration bound{};                             // with kernels: limit for each call; zero: allows for faults
   std::function<void(std::string_view)> story;  // receives a line for each operation and fault

@@ -49,6 +49,7 @@ struct Arguments {
   bool fill = false;
   bool restarts = false;
   bool elections = false;
+  bool stalls = false;
   bool hard = false;
   bool strict = false;
   double bound = 0;
@@ -162,6 +163,9 @@ void add_options(CLI::App& app, Arguments& arguments) {
   app.add_flag("--restarts", arguments.restarts, "With --kernel: replace the mounts' processes at random messages");
   app.add_flag("--elections", arguments.elections, "With --kernel: the leader dies while a mount is absent")
       ->needs("--kernel");
+  app.add_flag("--stalls", arguments.stalls, "With --kernel: short sessions, and masters that stall for longer")
+      ->needs("--kernel")
+      ->excludes("--elections");
   app.add_flag("--hard", arguments.hard,
                "Mounts are hard. With --kernel: also stop all masters or chunkservers for minutes");
   app.add_flag("--changes", arguments.changes, "Keep a list of changes, and compare it with the tree");
@@ -185,6 +189,7 @@ WorkloadOptions options_of(const Arguments& arguments) {
   options.names = arguments.names || (arguments.kernel && !arguments.sync_names);
   options.restarts = arguments.restarts;
   options.elections = arguments.elections;
+  options.stalls = arguments.stalls;
   options.hard = arguments.hard;
   options.bound = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(arguments.bound));
   if (arguments.story || arguments.events) {

@@ -103,6 +103,20 @@ TEST_F(LapsesTest, NoNeedEndsASessionWhileConnectionsAreDropped) {
   EXPECT_TRUE(succeeds_soon(locked));
 }
 
+// Anna cannot answer the recall, because she must commit her data first.
+TEST_F(LapsesTest, AMountThatWaitsForTheLeadersDiskLosesNothing) {
+  ASSERT_TRUE(anna_.ask(WriteLeaseRequest{.inode = file_}));
+  const auto truncated = truncate();
+  master_.simulator().run_for(100ms);
+  master_.node().disks().at(0).hang_until(master_.simulator().now() + 4 * kSessionTime);
+  EXPECT_GT(renew(anna_), 2000u);
+  pass(2s);
+  EXPECT_TRUE(lives(anna_));
+  EXPECT_FALSE(has_lapsed(anna_));
+  pass(kSessionTime);
+  EXPECT_FALSE(lives(anna_)) << "her time runs again";
+}
+
 TEST_F(LapsesTest, ASilentMountKeepsItsLockAndItsExclusiveLease) {
   lock(anna_);
   const InodeId written = make("g");
