@@ -19,7 +19,6 @@
 #include "fs/cli/mount_words.h"
 #include "fs/cli/output.h"
 #include "fs/cli/typed_values.h"
-#include "fs/fuse/callers/own_users.h"
 #include "fs/mount/cache_folder.h"
 #include "fs/mount/run_mount.h"
 
@@ -98,7 +97,6 @@ int mount(const MountArguments& arguments) {
   options.client.program = "cairn mount " + std::string(version());
   options.client.access_times = AccessTimeRule::kRelative;
   options.client.hard = true;
-  options.client.saves_files_as = {.uid = own_users().outside(::geteuid()), .gid = own_groups().outside(::getegid())};
   options.wants_gate = options.chooses_names = true;
   options.tls = client_tls_settings();
   options.tls_folders = client_tls_folders(*masters);

@@ -16,6 +16,7 @@
 #include "common/runtime/backoff.h"
 #include "common/runtime/notify_ready.h"
 #include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/callers/own_users.h"
 #include "fs/fuse/kernel_mount.h"
 
 namespace cairn {
@@ -124,6 +125,7 @@ MountProcess::MountProcess(RealWorld& world, MountOptions options, std::shared_p
     record_.tls_folder = certificate.substr(0, certificate.rfind('/'));
   }
   options_.client.mountpoint = options_.mountpoint;
+  options_.client.saves_files_as = {.uid = own_users().outside(::geteuid()), .gid = own_groups().outside(::getegid())};
 }
 
 Task<int> MountProcess::run() {
