@@ -322,11 +322,18 @@ void Client::note_loss(const Error& error) {
   if (!loss_) loss_ = error;
 }
 
+// An inode from the previous process may have no attributes yet.
+static std::optional<Attributes> seen_by_programs(const View& view, const Inode* inode) {
+  if (inode == nullptr || inode->attributes.ctime == 0) return std::nullopt;
+  return view.seen(inode->attributes);
+}
+
 void Client::changes_lost(std::span<const Journal::Lost> changes) {
   std::vector<WithheldFiles::Change> originals;
   for (const auto& [op, inode, job] : changes) {
     handles.change_lost(inode, job);
-    if (!saved_copies.contains(inode)) originals.push_back({.op = op, .inode = inode});
+    if (saved_copies.contains(inode)) continue;
+    originals.push_back({.op = op, .inode = inode, .seen = seen_by_programs(view, inodes.find(inode))});
   }
   if (options.saves_files_as) withheld.add_changes(originals);
 }
@@ -346,7 +353,8 @@ void Client::data_lost(Inode& file, WriterShared::Lost what) {
 void Client::withhold_data(const Inode& file) {
   if (!options.saves_files_as || !file.writer() || !has_name(file) || saved_copies.contains(file.id())) return;
   Origin place = origins.place_of(file.id());
-  withheld.add_content(file.attributes, place.directory ? place.directory : file.parent, std::move(place.name),
+  const std::optional<Attributes> seen = seen_by_programs(view, &file);
+  withheld.add_content(file.id(), seen, place.directory ? place.directory : file.parent, std::move(place.name),
                        file.writer()->take_content());
 }
 

@@ -198,7 +198,7 @@ void Takeover::lose_writes(InodeId id, const InheritedWrites& writes, const char
   const std::vector<Author> authors = authors_of(writes);
   const bool is_removed = file.file && file.file->removed != LocalFile::Removed::kNo;
   if (parts_.options.saves_files_as && !is_removed && writes.intact())
-    parts_.withheld.add_content(file.attributes, file.parent, {}, writes.content());
+    parts_.withheld.add_content(id, std::nullopt, file.parent, {}, writes.content());
   parts_.inodes.lose_data(file);
   parts_.handles.write_failed(id, Error(ErrorCode::kIo, "written data was lost"));
   parts_.handles.data_lost(id, authors);

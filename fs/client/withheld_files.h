@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -30,13 +31,16 @@ class WithheldFiles {
     Record record = {};
 
     bool has(KeptWithheld::Flag flag) const { return (kept.flags & flag) != 0; }
+    // The ranges that the pieces have written, from begin to end. They neither overlap nor touch.
+    std::map<uint64_t, uint64_t> ranges() const;
   };
   // What was lost together. A file's parent may be one of these directories.
   using Loss = std::map<InodeId, File>;
   // An entry of the journal.
   struct Change {
     const MetaOp* op = nullptr;
-    InodeId inode;  // that it has created, named or changed
+    InodeId inode;                   // that it has created, named or changed
+    std::optional<Attributes> seen;  // of that inode, if this process has shown them to programs
   };
 
   explicit WithheldFiles(StateMemory& memory) : memory_(memory) {}
@@ -46,8 +50,9 @@ class WithheldFiles {
   // Both calls may come in any order.
   // Adds the files, directories and symlinks that exist only through these changes.
   void add_changes(std::span<const Change> changes);
-  // Adds the uncommitted content of a file. `directory` and `name` may be unknown, and so may the attributes (ctime 0).
-  void add_content(const Attributes& file, InodeId directory, std::string name, std::vector<ContentChange> content);
+  // Adds the uncommitted content of a file. `directory` and `name` may be unknown. `seen`: as in a Change.
+  void add_content(InodeId inode, const std::optional<Attributes>& seen, InodeId directory, std::string name,
+                   std::vector<ContentChange> content);
 
   bool is_collecting(InodeId inode) const { return losses_.contains(open_) && losses_.at(open_).contains(inode); }
   bool empty() const { return losses_.empty(); }

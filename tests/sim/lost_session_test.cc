@@ -169,6 +169,7 @@ class LostSession : public testing::TestWithParam<SessionEnd> {
     const FS::Listing listing = cluster_->run<Result<FS::Listing>>(1, list).value().value();
     for (const DirectoryEntry& entry : listing.entries) {
       if (path.empty() && !entry.name.starts_with(".recovered-mount0-")) continue;
+      const Saved earlier = path.empty() ? std::exchange(saved, {}) : Saved();
       const auto stat = [&](FS& fs) { return fs.get_attributes(entry.inode); };
       const Attributes found = cluster_->run<Result<AttributesView>>(1, stat).value()->attributes;
       const std::string name = path.empty() ? "." : path + '/' + entry.name;
@@ -177,6 +178,7 @@ class LostSession : public testing::TestWithParam<SessionEnd> {
       const auto read = [&](FS& fs) { return read_range(fs, entry.inode, 0, 100); };
       if (found.type == FileType::kRegular)
         saved[name] += ' ' + std::string(flatten(cluster_->run<Result<Payload>>(1, read).value().value()).view());
+      EXPECT_TRUE(earlier.empty() || earlier == saved) << "an unfinished attempt looks like a finished one";
     }
   }
   Saved saved_in(InodeId directory) {
@@ -291,12 +293,14 @@ TEST_P(LostSession, ANewTreeIsSavedInItsShape) {
                           Pair("./tree/below/final", "7 440 content")));
 }
 
-TEST_P(LostSession, AnOlderFileGetsOnlyItsUnsyncedWrites) {
+TEST_P(LostSession, OfAnOlderFileEachUnsyncedRangeIsSaved) {
   const OpenFile file = create_durably(kWriter, "f");
-  EXPECT_EQ(write(kWriter, file, 2, "first") + write(kWriter, file, 4, "LAST"), 0);
+  EXPECT_EQ(write(kWriter, file, 2, "first") + write(kWriter, file, 70, "far") + write(kWriter, file, 4, "LAST"), 0);
   end_session();
-  EXPECT_THAT(saved_in(directory_), ElementsAre(Pair(".", "1000 700"), Pair(fmt::format("./inode-{}", file.inode),
-                                                                            std::string("1000 600 \0\0fiLAST", 17))));
+  const std::string parts = fmt::format("./inode-{}.parts", file.inode);
+  EXPECT_THAT(saved_in(directory_),
+              ElementsAre(Pair(".", "1000 700"), Pair(parts, "1000 700"), Pair(parts + "/2", "1000 600 fiLAST"),
+                          Pair(parts + "/70", "1000 600 far")));
 }
 
 TEST_P(LostSession, NothingIsSavedIfOnlyLocksAreLost) {
@@ -341,6 +345,15 @@ TEST_P(LostInSleep, FilesOfARemovedDirectoryGoToTheMountsUser) {
   EXPECT_THAT(saved_in(kRootInode), ElementsAre(Pair(".", "5 700"), Pair("./f", "1000 644 content")));
 }
 
+// As after `mv` from another filesystem, whose names have reached the masters.
+TEST_P(LostInSleep, AFileThatHasLostAllItsContentIsSavedWhole) {
+  const OpenFile file = create_durably(kWriter, "f");
+  EXPECT_EQ(write(kWriter, file, 0, "longer than before"), 0);
+  end_session();
+  EXPECT_THAT(saved_in(directory_), ElementsAre(Pair(".", "1000 700"), Pair(fmt::format("./inode-{}", file.inode),
+                                                                            "1000 644 longer than before")));
+}
+
 TEST_P(LostInSleep, SavingOutlastsCrashesAndFurtherSessions) {
   for (int step = 0; step < 16; ++step) {
     const InodeId parent =
@@ -352,7 +365,7 @@ TEST_P(LostInSleep, SavingOutlastsCrashesAndFurtherSessions) {
     ASSERT_TRUE(step < 2 || cluster_->simulator().run_until(is_saving, 10s));
     run_for(step / 2 * 400us);
     step % 2 == 0 ? replace_process() : end_session();
-    EXPECT_THAT(saved_in(parent), testing::Contains(Pair("./f", "1000 644 content"))) << step;
+    EXPECT_THAT(saved_in(parent), ElementsAre(Pair(".", "1000 700"), Pair("./f", "1000 644 content"))) << step;
   }
 }
 

@@ -16,6 +16,7 @@ from local_cluster import CAIRN, PATIENCE, main, run, wait_for
 
 OLD, NEW = b"the first holder", b"the later holder"
 USER = 4321
+MERGE = 'for part in "$1".parts/*; do dd if="$part" of="../$1" seek="${part##*/}" oflag=seek_bytes conv=notrunc; done'
 
 
 class Job:
@@ -121,12 +122,14 @@ def unsynced_files_are_saved(cluster, here, there):
     """Stopped chunkservers keep the mount from writing the data."""
     servers = [name for name in cluster.programs() if name.startswith("chunkserver")]
     os.mkdir(f"{here}/work")
+    os.chmod(f"{here}/work", 0o2775)
     with Job(top=f"{here}/work") as writer:
         writer.must("fd = open_synced(f'{top}/log')", f"os.fchown(fd, {USER}, {USER})")
-        run([CAIRN, "sync", f"{here}/work"])
+        writer.must("new = os.open(f'{top}/new', os.O_WRONLY | os.O_CREAT)", f"os.fchown(new, {USER}, 600)", "os.fchmod(new, 0o664)")
+        run([CAIRN, "sync", here], check=False)  # reports the losses of the other scenes
         for name in servers:
             cluster.signal(name, signal.SIGSTOP)
-        writer.must("os.write(fd, NEW)")
+        writer.must("os.write(fd, NEW)", "os.write(new, NEW)")
         with stopped(cluster, here):
             for name in servers:
                 cluster.signal(name, signal.SIGCONT)
@@ -136,9 +139,12 @@ def unsynced_files_are_saved(cluster, here, there):
                                                  if "client.files_saved" in line and "/work/" in line])[0]
     saved = Path(json.loads(event.split("path=")[1].split(" files=")[0]))
     assert saved.parent == Path(here, "work") and saved.name in os.listdir(f"{there}/work"), event
-    assert (saved / "log").read_bytes() == bytes(len(OLD)) + NEW
-    for path, mode in ((saved, 0o700), (saved / "log", 0o700)):
-        assert (path.stat().st_uid, stat.S_IMODE(path.stat().st_mode)) == (USER, mode), path
+    assert (saved / "log.parts" / str(len(OLD))).read_bytes() == (saved / "new").read_bytes() == NEW
+    for path, group, mode in ((saved, None, 0o700), (saved / "log.parts", None, 0o700), (saved / "new", 600, 0o664)):
+        found = path.stat()
+        assert (found.st_uid, stat.S_IMODE(found.st_mode)) == (USER, mode) and group in (None, found.st_gid), (path, found)
+    run(["sh", "-c", MERGE, "sh", "log"], cwd=saved)
+    assert Path(there, "work/log").read_bytes() == OLD + NEW
 
 
 def with_handles_as_jobs_a_server_goes_on(cluster, _, there):

@@ -20,6 +20,7 @@ constexpr Backoff kSavingPauses(1s, std::chrono::minutes(10));
 constexpr size_t kHostInNameMax = 64;
 constexpr int kEqualNamesMax = 10'000;
 constexpr int kLoggedDepthMax = 256;
+constexpr uint32_t kNoReplace = 1;  // RENAME_NOREPLACE
 
 // The files that go into one directory. Each follows its parent.
 struct SavedTree {
@@ -32,6 +33,10 @@ FileType type_of(const WithheldFile& file) {
   return static_cast<FileType>(file.kept.type);
 }
 
+Caller owner_of(const WithheldFile& file) {
+  return {.uid = file.kept.uid, .gid = file.kept.gid};
+}
+
 // Each owner gets a directory that nobody else can enter, so that no file becomes easier to read.
 std::vector<SavedTree> trees_of(const WithheldFiles::Loss& loss) {
   std::map<std::pair<InodeId, uint32_t>, SavedTree> trees;
@@ -41,8 +46,7 @@ std::vector<SavedTree> trees_of(const WithheldFiles::Loss& loss) {
     if (loss.contains(parent)) {
       children.emplace(parent.value, &file);
     } else {
-      const Caller owner{.uid = file.kept.uid, .gid = file.kept.gid};
-      trees.try_emplace({parent, owner.uid}, parent, owner).first->second.files.push_back(&file);
+      trees.try_emplace({parent, file.kept.uid}, parent, owner_of(file)).first->second.files.push_back(&file);
     }
   }
   for (SavedTree& tree : trees | std::views::values) {
@@ -54,12 +58,35 @@ std::vector<SavedTree> trees_of(const WithheldFiles::Loss& loss) {
   return trees | std::views::values | std::ranges::to<std::vector>();
 }
 
+// A copy with gaps would look like the file, and would destroy it if it were moved back. So each range of such a file
+// is saved by itself.
+bool is_saved_in_parts(const WithheldFile& file) {
+  return !file.has(KeptWithheld::kIsNew);
+}
+
+// By their offsets in the file. Each change refers to the start of its part.
+std::map<uint64_t, std::vector<ContentChange>> parts_of(const WithheldFile& file) {
+  const std::map<uint64_t, uint64_t> ranges = file.ranges();
+  std::map<uint64_t, std::vector<ContentChange>> parts;
+  for (const WithheldFiles::Piece& piece : file.pieces) {
+    const KeptContent& kept = piece.change.kept;
+    if (kept.what != KeptContent::kData && kept.what != KeptContent::kZeros) continue;
+    auto range = ranges.upper_bound(kept.begin);
+    if (range != ranges.begin() && std::prev(range)->second > kept.begin) --range;
+    for (; range != ranges.end() && range->first < kept.end; ++range) {
+      KeptContent& moved = parts[range->first].emplace_back(piece.change).kept;
+      moved.begin = std::max(kept.begin, range->first) - range->first;
+      moved.end = std::min(kept.end, range->second) - range->first;
+    }
+  }
+  return parts;
+}
+
 // The mount's previous process has written this file. If it no longer exists, its data goes to root.
 Task<void> learn_owner(Client& client, WithheldFile& file) {
   const Result<AttributesView> view = co_await get_attributes(client, InodeId(file.kept.inode));
   file.kept.uid = view ? view->attributes.uid : 0;
   file.kept.gid = view ? view->attributes.gid : 0;
-  file.kept.mode = 0600;
 }
 
 InodeId top_of(const Client& client) {
@@ -92,6 +119,7 @@ class TreeSaver {
     for (const WithheldFile* file : tree_.files | std::views::reverse) {
       if (done) done = co_await finish(*file);
     }
+    if (done) done = co_await publish();
     if (done) done = co_await client_.journal.wait_told({}, client_.for_writers.deadline());
     co_await tell_kernel();
     client_.saved_copies.clear();
@@ -102,49 +130,92 @@ class TreeSaver {
   }
 
  private:
-  // Elsewhere, the owner might reach files from which the directories above them have kept that user.
-  Task<Result<void>> make_top() {
+  std::string name_for(std::string_view state, int number) const {
     std::string host = client_.options.host.substr(0, kHostInNameMax);
     std::ranges::replace(host, '/', '_');
     const std::chrono::sys_seconds now(std::chrono::seconds(client_.master.now() / 1'000'000'000));
-    const std::string name = fmt::format(".recovered-{}-{:%Y%m%dT%H%M%SZ}", host, now);
+    return fmt::format(".{}-{}-{:%Y%m%dT%H%M%SZ}{}", state, host, now, number == 1 ? "" : fmt::format("-{}", number));
+  }
+
+  // Elsewhere, the owner might reach files from which the directories above them have kept that user.
+  Task<Result<void>> make_top() {
     const Ownership mounter = client_.options.saves_files_as.value();
     const Caller owner = directory_ == tree_.beside ? tree_.owner : Caller{.uid = mounter.uid, .gid = mounter.gid};
     Result<Entry> made(ErrorCode::kExists);
     for (int number = 1; made.failed_with(ErrorCode::kExists) && number <= kEqualNamesMax; ++number) {
-      name_ = number == 1 ? name : fmt::format("{}-{}", name, number);
+      name_ = name_for("incomplete", number);
       made = co_await client_.make_directory(directory_, name_, 0700, owner);
     }
     if (!made) co_return made.error();
     top_ = made->attributes.inode;
     client_.saved_copies.insert(top_);
     co_await client_.view.kernel()->forget_name(directory_, name_);
-    co_return Result<void>();
+    const Result<void> done = co_await set(top_, {.mode = 0700});  // with set-group-ID, all copies would get one group
+    co_return done;
+  }
+
+  Task<Result<void>> publish() {
+    const std::string incomplete = name_;
+    Result<void> done(ErrorCode::kExists);
+    for (int number = 1; done.failed_with(ErrorCode::kExists) && number <= kEqualNamesMax; ++number) {
+      name_ = name_for("recovered", number);
+      done = co_await rename(client_, directory_, incomplete, directory_, name_, kNoReplace, {}, 0);
+    }
+    co_await client_.view.kernel()->forget_name(directory_, incomplete);
+    co_await client_.view.kernel()->forget_name(directory_, name_);
+    co_return done;
   }
 
   Task<Result<Entry>> make_as(const WithheldFile& file, std::string name) {
     const auto found = made_.find(file.kept.parent);
     const InodeId parent = found != made_.end() ? found->second : top_;
-    const Caller owner{.uid = file.kept.uid, .gid = file.kept.gid};
-    if (type_of(file) == FileType::kDirectory) return client_.make_directory(parent, std::move(name), 0700, owner);
-    if (type_of(file) == FileType::kSymlink) return client_.make_symlink(parent, std::move(name), file.target, owner);
-    return client_.create(parent, std::move(name), 0600, owner);
+    if (is_saved_in_parts(file)) return client_.make_directory(parent, name + ".parts", 0700, owner_of(file));
+    if (type_of(file) == FileType::kDirectory)
+      return client_.make_directory(parent, std::move(name), 0700, owner_of(file));
+    if (type_of(file) == FileType::kSymlink)
+      return client_.make_symlink(parent, std::move(name), file.target, owner_of(file));
+    return client_.create(parent, std::move(name), 0600, owner_of(file));
   }
 
   Task<Result<void>> make(const WithheldFile& file) {
     Result<Entry> made(ErrorCode::kExists);
     if (!file.name.empty()) made = co_await make_as(file, file.name);
-    if (made.failed_with(ErrorCode::kExists)) made = co_await make_as(file, fmt::format("inode-{}", file.kept.inode));
+    if (made.failed_with(ErrorCode::kExists) || made.failed_with(ErrorCode::kNameTooLong))
+      made = co_await make_as(file, fmt::format("inode-{}", file.kept.inode));
     if (!made) co_return made.error();
     const InodeId copy = made_[file.kept.inode] = made->attributes.inode;
     client_.saved_copies.insert(copy);
-    if (type_of(file) != FileType::kRegular) co_return Result<void>();
+    Result<void> done;
+    if (is_saved_in_parts(file)) {
+      done = co_await make_parts(file, copy);
+    } else if (type_of(file) == FileType::kRegular) {
+      auto content =
+          file.pieces | std::views::transform(&WithheldFiles::Piece::change) | std::ranges::to<std::vector>();
+      done = co_await fill(copy, std::move(content));
+    }
+    co_return done;
+  }
+
+  Task<Result<void>> make_parts(const WithheldFile& file, InodeId directory) {
+    std::map<uint64_t, std::vector<ContentChange>> parts = parts_of(file);
+    for (auto& [offset, content] : parts) {
+      const Result<Entry> made = co_await client_.create(directory, std::to_string(offset), 0600, owner_of(file));
+      if (!made) co_return made.error();
+      client_.saved_copies.insert(made->attributes.inode);
+      const Result<void> filled = co_await fill(made->attributes.inode, std::move(content));
+      if (!filled) co_return filled;
+    }
+    co_return Result<void>();
+  }
+
+  // For a file that was just created.
+  Task<Result<void>> fill(InodeId copy, std::vector<ContentChange> content) {
     const Result<HandleId> handle = client_.opened_by_create(copy, {.write = true});
     if (!handle) co_return handle.error();
     client_.handles.end_with_process(*handle);
     Result<void> done;
-    for (const WithheldFiles::Piece& piece : file.pieces) {
-      if (done) done = co_await repeat(piece.change, *handle);
+    for (ContentChange& change : content) {
+      if (done) done = co_await repeat(std::move(change), *handle);
     }
     if (done) done = co_await fsync(client_, *handle, false, 0);
     co_await release(client_, *handle);
@@ -166,11 +237,11 @@ class TreeSaver {
     co_return done;
   }
 
-  // An older file may have had an ACL that is stricter than its mode.
+  // A program must not get its owner's rights from a copy that nobody has checked.
   Task<Result<void>> finish(const WithheldFile& file) {
     FileSystem::Changes changes;
-    if (type_of(file) != FileType::kSymlink)
-      changes.mode = file.kept.mode & (file.has(KeptWithheld::kIsNew) ? 01777 : 0700);
+    if (type_of(file) != FileType::kSymlink && !is_saved_in_parts(file))
+      changes.mode = file.kept.mode & (type_of(file) == FileType::kDirectory ? 03777 : 01777);
     if (file.has(KeptWithheld::kHasTime)) changes.mtime = file.kept.mtime;
     return set(made_.at(file.kept.inode), changes);
   }

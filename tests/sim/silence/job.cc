@@ -211,20 +211,33 @@ Task<void> Job::check() {
   if (has_lock() && scene_.random->chance(1, 2)) co_await take_lock(false);
 }
 
+// The names and contents of all files below `path`.
+static Task<std::string> read_tree(SimKernel* kernel, std::string path) {
+  std::string found;
+  const Sys<SimKernel::Listing> entries = co_await kernel->list(path);
+  for (const auto& [name, inode] : entries.value) {
+    if (name.ends_with(".parts")) {
+      const std::string parts = co_await read_tree(kernel, path + '/' + name);
+      found += parts;
+      continue;
+    }
+    const Sys<SimKernel::FilePtr> file = co_await kernel->open(path + '/' + name, O_RDONLY);
+    if (!file) continue;
+    const Sys<std::string> content = co_await kernel->read(file.value, 0, kMiB);
+    found += '/' + name + ':' + content.value;
+    (void)co_await kernel->close(file.value);
+  }
+  co_return found;
+}
+
 Task<std::string> Job::read_saved() {
   SimKernel& kernel = scene_.kernel(kChanger);
   std::string saved;
   const Sys<SimKernel::Listing> entries = co_await kernel.list(directory_);
   for (const auto& [entry, number] : entries.value) {
     if (!entry.starts_with(".recovered-")) continue;
-    const Sys<SimKernel::Listing> files = co_await kernel.list(directory_ + '/' + entry);
-    for (const auto& [name, inode] : files.value) {
-      const Sys<SimKernel::FilePtr> file = co_await kernel.open(directory_ + '/' + entry + '/' + name, O_RDONLY);
-      if (!file) continue;
-      const Sys<std::string> content = co_await kernel.read(file.value, 0, kMiB);
-      saved += '/' + name + ':' + content.value;
-      (void)co_await kernel.close(file.value);
-    }
+    const std::string files = co_await read_tree(&kernel, directory_ + '/' + entry);
+    saved += files;
   }
   co_return saved;
 }
