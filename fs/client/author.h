@@ -1,4 +1,4 @@
-// Who makes a change, and must be fenced if that change is lost (Jobs, Handles).
+// The job and the handle that make a change. They are fenced if that change is lost (Jobs, Handles).
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ inline uint32_t group_of(JobId job) {
 struct Author {
   JobId job = kNoJob;
   uint64_t handle = 0;  // 0: the call has none
-  // A call without a process group or a handle is a job by itself. It is fenced if such callers lose anything while it
+  // A call without a process group or a handle is its own job. It is fenced if such callers lose anything while it
   // waits, because `mv` would otherwise remove the original of a lost copy. 0 for other calls.
   uint64_t losses_before = 0;
 

@@ -29,7 +29,7 @@ class Jobs {
   JobId of_group(uint32_t group);
 
   bool is_fenced(JobId job) const;
-  // Returns false if the job was fenced before, has ended, or is no process group.
+  // Returns false if the job was fenced before, has ended, or is not a process group.
   bool fence(JobId job);
   // Forgets the jobs that have ended. Call it regularly, because Linux reuses their numbers.
   void expire();

@@ -37,7 +37,7 @@ Caller owner_of(const WithheldFile& file) {
   return {.uid = file.kept.uid, .gid = file.kept.gid};
 }
 
-// Each owner gets a directory that nobody else can enter, so that no file becomes easier to read.
+// Each owner gets a directory that no other user can enter, so that no file becomes easier to read.
 std::vector<SavedTree> trees_of(const WithheldFiles::Loss& loss) {
   std::map<std::pair<InodeId, uint32_t>, SavedTree> trees;
   std::multimap<uint64_t, const WithheldFile*> children;
@@ -59,7 +59,7 @@ std::vector<SavedTree> trees_of(const WithheldFiles::Loss& loss) {
 }
 
 // A copy with gaps would look like the file, and would destroy it if it were moved back. So each range of such a file
-// is saved by itself.
+// is saved separately.
 bool is_saved_in_parts(const WithheldFile& file) {
   return !file.has(KeptWithheld::kIsNew);
 }
@@ -237,7 +237,7 @@ class TreeSaver {
     co_return done;
   }
 
-  // A program must not get its owner's rights from a copy that nobody has checked.
+  // A copy may be unfinished work, so it must not run with its owner's rights.
   Task<Result<void>> finish(const WithheldFile& file) {
     FileSystem::Changes changes;
     if (type_of(file) != FileType::kSymlink && !is_saved_in_parts(file))

@@ -526,7 +526,7 @@ void FileWriter::replaced(const Attributes& attributes, uint64_t first, uint64_t
 
 void FileWriter::lose(Error error) {
   const bool loses_data = (dirty() && !pending_.all_synced()) || writing_pages();
-  const bool loses_time = pending_.mtime() && !pending_.all_synced();  // after an fdatasync, which fences nobody
+  const bool loses_time = pending_.mtime() && !pending_.all_synced();  // after an fdatasync, which fences no job
   errors_.session_ended();
   if (loses_data) shared_.withhold(inode_.id());
   discard();
