@@ -172,7 +172,7 @@ def old_programs_are_refused_but_their_files_survive(cluster, old, mount):
     old_load = write_under_load(f"{mount}/old")
     tree = describe(f"{mount}/tree")
     done = attempt("status", "--master", cluster.masters())
-    assert done.returncode != 0 and REMEDY in done.stderr and not done.stdout, done
+    assert done.returncode != 0 and REMEDY in done.stdout and done.stdout.startswith("cairn: "), done.stdout
 
     cluster.stop_all()
     cluster.use(NEW)
