@@ -99,12 +99,22 @@ std::string DeviceFile::about(int thread, const char* file) {
   return read_proc(thread, file);
 }
 
+// Stands for the groups that began outside this PID namespace, and have no number here. No pid is as large.
+constexpr uint32_t kOuterGroup = (1U << 22) + 1;
+
 uint32_t DeviceFile::group_of(int thread) {
-  return static_cast<uint32_t>(std::max(::getpgid(thread), 0));
+  const pid_t group = ::getpgid(thread);
+  if (group != 0) return static_cast<uint32_t>(std::max(group, 0));
+  in_outer_group_.insert(thread);
+  return kOuterGroup;
 }
 
 // kill(2) would take the group 1 for all processes.
 bool DeviceFile::has_processes(uint32_t group) {
+  if (group == kOuterGroup) {
+    std::erase_if(in_outer_group_, [](int thread) { return ::getpgid(thread) != 0; });
+    return !in_outer_group_.empty();
+  }
   errno = 0;
   return ::getpriority(PRIO_PGRP, group) != -1 || errno != ESRCH;
 }

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstddef>
 #include <memory>
+#include <set>
 #include <string>
 #include <sys/types.h>
 
@@ -90,6 +91,7 @@ class DeviceFile final : public KernelDevice {
   LoopWatch& watch_;
   std::unique_ptr<BlockingPool> pool_;
   std::unique_ptr<BlockingPool> proc_pool_;  // for files in /proc that may block; created on first use
+  std::set<int> in_outer_group_ = {1};       // the namespace's first process, and callers
 };
 
 }  // namespace cairn

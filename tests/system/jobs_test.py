@@ -156,12 +156,23 @@ def with_handles_as_jobs_a_server_goes_on(cluster, _, there):
         server.must("os.write(second, OLD)", "os.write(lock(f'{top}/first'), OLD)")
 
 
+def a_group_from_outside_the_namespace_is_a_job(cluster, *_):
+    """The mount sees the processes, but not the leader of their group."""
+    script = """
+        "$0" mount "$1" "$2"
+        (flock 9; "$0" lock break "$2/outer"; while mkdir "$2/late" && rmdir "$2/late"; do :; done) 9>"$2/outer"
+        setsid --wait mkdir "$2/free" && "$0" umount "$2" """
+    os.mkdir(inner := f"{cluster.folder}/inner")
+    done = run(["unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-c", script, CAIRN, cluster.masters(), inner])
+    assert "Input/output error" in done.stdout, done.stdout
+
+
 def scenes_of_two_mounts(cluster):
     cluster.configure({"master": {"cluster": {"session_time": '"3 s"'}}})
     cluster.up()
     here, there = cluster.mount(), cluster.mount("other")
     for scene in (a_lost_lock_file_guards_the_other_files, sqlite_leaves_the_next_owners_journal, unsynced_files_are_saved,
-                  with_handles_as_jobs_a_server_goes_on):
+                  with_handles_as_jobs_a_server_goes_on, a_group_from_outside_the_namespace_is_a_job):
         scene(cluster, here, there)
 
 
