@@ -216,7 +216,7 @@ cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 L
 # They fall silent, and keep their sessions.
 cairn_seeds_test(sim_silence_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 200 ARGS --silence)
 # Programs fill a small cluster.
-cairn_seeds_test(sim_fill_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 200 ARGS --fill)
+cairn_seeds_test(sim_fill_seeds PROGRAM cairn_sim SEED 1 COUNT 33 LONG 200 ARGS --fill)
 # Hard mounts, with long outages of all masters or all chunkservers.
 cairn_seeds_test(sim_hard_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 100 ARGS --kernel --hard)
 cairn_seeds_test(sim_hard_restarts_seeds PROGRAM cairn_sim SEED 1001 COUNT 5 LONG 40 VARIANT ARGS --kernel --hard --restarts)
