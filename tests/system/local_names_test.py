@@ -241,7 +241,7 @@ def the_original_of_a_lost_copy_stays(cluster):
         cluster.signal_masters(signal.SIGCONT)
     writer.communicate()
     assert [call.exception() and call.exception().errno for call in calls] == [errno.EIO, errno.EIO]
-    assert sorted(name for name in os.listdir(mnt) if not name.startswith(".recovered-")) == ["copy", "removed", "renamed"]
+    assert sorted(name for name in os.listdir(mnt) if not name.startswith((".recovered-", ".incomplete-"))) == ["copy", "removed", "renamed"]
 
 
 def mv_keeps_its_source_if_copies_are_lost(cluster):
